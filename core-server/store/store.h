@@ -257,6 +257,9 @@ struct store_read {
 	void *backend[8];
 };
 void store_read(struct store *s, struct store_read *r);
+/* True if that read, which has not ended, takes turns with others, and the disk works through them as fast as a
+ * healthy one that has to seek. */
+bool store_read_progresses(const struct store *s, const struct store_read *r);
 
 /* --- space --- */
 /* For good, whatever failed: nothing can be promised any more. */
@@ -298,9 +301,9 @@ uint64_t store_journal_position(const struct store *s); /* durable position; nev
 uint64_t store_damaged(const struct store *s);
 
 /* Scrub: verifies the next pages at or after the cursor in the background of reads; done(ctx, rc, file,
- * block, bad_page). rc 0: the block is good; ERR_CORRUPT: this is its first bad page, or the first of a table
- * of retained ones; -EINPROGRESS: the next call goes on in this block; -EAGAIN: no buffer, the next call reads
- * the same pages; -ENOENT: end reached, cursor wraps. */
+ * block, bad_page). rc 0: the cursor has passed that block, whose scattered pages are verified later;
+ * ERR_CORRUPT: a bad page of any block; -EINPROGRESS: neither; -EAGAIN: no buffer, the next call reads the same
+ * pages; -ENOENT: end reached, cursor wraps. */
 void store_scrub_next(struct store *s, void (*done)(void *ctx, int rc, file_id_t file,
                       uint64_t block, uint32_t bad_page), void *ctx);
 struct store_range store_scrub_bad(const struct store *s); /* of that page */

@@ -298,5 +298,5 @@ void read_free(struct store *s)
 		mem_free(rd->pieces);
 		mem_free(rd);
 	}
-	mem_free(s->reads.scrub);
+	scrub_free(s);
 }

@@ -8,6 +8,7 @@ struct reads {
 	struct fair_queue queue;
 	uint64_t bytes[PRIORITIES]; /* being read, of those that were in the queue */
 	uint64_t withheld;         /* of the window, because the disk is slow */
+	nsec_t ended[2];           /* when the last two of their pieces did, the last one first */
 	nsec_t waited_at;          /* of the last read that somebody waited for; 0: none yet */
 	struct reading *readings;  /* begun, and not answered */
 	struct scrub *scrub;
@@ -41,3 +42,7 @@ void read_free(struct store *s);
 void read_queue_piece_done(struct store *s, struct store_read *r, uint64_t bytes, nsec_t took);
 void read_queue_done(struct store *s, struct store_read *r);
 void read_queue_free(struct store *s);
+
+/* --- scrub.c --- */
+
+void scrub_free(struct store *s);

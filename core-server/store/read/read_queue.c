@@ -79,6 +79,17 @@ static void pump(struct store *s)
 		serve(s, read_of(turn));
 }
 
+static bool takes_turns(const struct store *s, const struct store_read *r)
+{
+	return !r->sums_only && (r->background || r->len > s->config.large_bytes);
+}
+
+bool store_read_progresses(const struct store *s, const struct store_read *r)
+{
+	return takes_turns(s, r) && s->reads.ended[1] &&
+	       s->config.now(s->config.ctx) - s->reads.ended[1] <= 2 * PIECE_MAY_TAKE;
+}
+
 void store_read(struct store *s, struct store_read *r)
 {
 	struct queued_read *w = queued_of(r);
@@ -86,7 +97,7 @@ void store_read(struct store *s, struct store_read *r)
 	*w = (struct queued_read){.priority = r->background ? PRIORITY_BACKGROUND : PRIORITY_WAITED};
 	if (!r->background && !r->sums_only)
 		s->reads.waited_at = s->config.now(s->config.ctx);
-	if (r->sums_only || (!r->background && r->len <= s->config.large_bytes)) {
+	if (!takes_turns(s, r)) {
 		read_start(s, r);
 		return;
 	}
@@ -102,6 +113,8 @@ void read_queue_piece_done(struct store *s, struct store_read *r, uint64_t bytes
 	struct reads *q = &s->reads;
 	const uint64_t least = cost_of(s, 0), whole = s->config.window_bytes;
 
+	q->ended[1] = q->ended[0];
+	q->ended[0] = s->config.now(s->config.ctx);
 	if (took <= PIECE_MAY_TAKE)
 		q->withheld -= MIN(q->withheld, least / 4);
 	else if (whole > 2 * least)

@@ -1,5 +1,5 @@
-/* The scrubber: reads one block after the other, in the background: its live pages, then one table of retained
- * pages after the other.
+/* The scrubber: reads one block after the other, in the background. Retained pages, and the live ones of a
+ * fragmented block, are left to strays.c.
  *
  * What the disk has been given cannot be overtaken. So while others use it, the scrubber takes short steps,
  * and rests after each for a multiple of the time that it took. That time includes the wait behind all other
@@ -7,17 +7,17 @@
  * pass ends. */
 #include "core-server/store/state.h"
 
+#include "core-server/store/read/strays.h"
+
 #define USED_LATELY (10 * NSEC_SEC) /* longer than the five seconds between a quiet guest's commits */
 #define REST_TIMES 9
 #define REST_MAX (250 * NSEC_MSEC)
+#define FRAGMENTED_RUNS 32u /* of a block */
+#define QUICK_STEP (2 * NSEC_MSEC) /* such a disk does not seek, and gets up to so many runs in a step: */
+#define QUICK_RUNS 32u
 
-struct step_size {
-	uint32_t pages;
-	uint32_t runs;             /* of adjacent pages: each is a request, and a seek */
-};
-
-static const struct step_size step_shared = {.pages = 128, .runs = 4};
-static const struct step_size step_alone = {.pages = 256, .runs = 256};
+static const struct scrub_step step_shared = {.pages = 128, .runs = 4};
+static const struct scrub_step step_alone = {.pages = 256, .runs = 256};
 
 struct scrub {
 	struct store *store;
@@ -28,7 +28,12 @@ struct scrub {
 	bool unfinished;           /* `block` goes on at `page` */
 	uint32_t page, pages;      /* ... and has so many */
 	struct table_id table;     /* behind those: the next retained one */
-	bool verified;             /* none of these is missing */
+	struct strays strays;
+	uint32_t runs;             /* of the next step among them */
+	bool walked;               /* only they are left of this pass */
+	bool suspected;            /* `read` is of one of them: */
+	struct stray suspect;
+	int rc;                    /* of a step that needs no disk */
 	nsec_t began, due;         /* of the last step, and of the next */
 	struct store_read read;
 	void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page);
@@ -52,7 +57,7 @@ static nsec_t rest_after(const struct scrub *sc, nsec_t now)
 }
 
 /* The page at which a step from `first` ends. Holes cost nothing. */
-static uint32_t step_end(struct store *s, struct blk *b, uint32_t first, struct step_size left)
+static uint32_t step_end(struct store *s, struct blk *b, uint32_t first, struct scrub_step left)
 {
 	const uint32_t end = b->shift ? blk_pages(b) : 0;
 	uint64_t adjacent = UINT64_MAX;
@@ -72,49 +77,129 @@ static uint32_t step_end(struct store *s, struct blk *b, uint32_t first, struct 
 	return end;
 }
 
-static void on_scrub_end(struct later *l)
+static void step_ends(struct scrub *sc, int rc)
+{
+	const nsec_t now = sc->store->config.now(sc->store->config.ctx);
+
+	sc->busy = false;
+	sc->due = now + rest_after(sc, now);
+	sc->done(sc->ctx, rc, sc->read.file, sc->read.block, sc->read.bad_page);
+}
+
+static void on_step_later(struct later *l)
 {
 	struct scrub *sc = container_of(l, struct scrub, later);
 
-	sc->busy = false;
-	sc->file = 0;
-	sc->started = false;
-	sc->done(sc->ctx, -ENOENT, 0, 0, 0);
+	step_ends(sc, sc->rc);
 }
 
-/* True: the block has more. A repair compares all live pages, so one that is bad ends their turn. */
-static bool step_done(struct scrub *sc, int rc)
+static void step_ends_later(struct scrub *sc, int rc)
+{
+	sc->rc = rc;
+	sc->later.fn = on_step_later;
+	store_later(sc->store, &sc->later);
+}
+
+/* A repair compares all live pages, so one that is bad ends their turn. */
+static int live_step_done(struct scrub *sc, int rc)
 {
 	const struct store_read *r = &sc->read;
 
-	if (r->keep)
-		sc->table.keep++;
-	else
-		sc->page = rc == 0 ? (r->off + r->len) / PAGE_BYTES : sc->pages;
-	return sc->page < sc->pages ||
-	       (r->at.retained && !r->at.damaged &&
-	        retained_seek(sc->store, index_blk(sc->store, sc->file, sc->block), &sc->table));
+	if (rc != 0 && rc != ERR_CORRUPT) {
+		sc->unfinished = rc == -EAGAIN;
+		return rc;
+	}
+	sc->page = rc == 0 ? (r->off + r->len) / PAGE_BYTES : sc->pages;
+	sc->unfinished = sc->page < sc->pages || (r->at.retained && !r->at.damaged);
+	return rc == 0 && sc->unfinished ? -EINPROGRESS : rc;
 }
 
 static void on_scrub_read(struct store_read *r)
 {
 	struct scrub *sc = container_of(r, struct scrub, read);
-	const nsec_t now = sc->store->config.now(sc->store->config.ctx);
-	int rc = r->result;
 
 	iobuf_put(r->data.buf);
 	mem_free(r->sums);
 	r->data = (struct slice){0};
 	r->sums = NULL;
-	sc->busy = false;
-	sc->due = now + rest_after(sc, now);
-	sc->unfinished = rc == -EAGAIN;
-	if (rc == 0 || rc == ERR_CORRUPT)
-		sc->unfinished = step_done(sc, rc);
-	if (rc == 0 && sc->unfinished)
-		rc = -EINPROGRESS;
-	sc->done(sc->ctx, rc, r->file, r->block, r->bad_page);
+	if (!sc->suspected) {
+		step_ends(sc, live_step_done(sc, r->result));
+		return;
+	}
+	sc->suspected = r->result == -EAGAIN;
+	step_ends(sc, r->result ? r->result : -EINPROGRESS);
 }
+
+static void read_pages(struct scrub *sc, const struct blk *b, uint64_t keep, uint32_t first, uint32_t pages)
+{
+	sc->read = (struct store_read){
+		.file = b->key.file, .block = b->key.block, .keep = keep, .off = first * PAGE_BYTES,
+		.block_shift = b->shift ? b->shift : BLOCK_SHIFT_DEFAULT, .len = pages * PAGE_BYTES,
+		.background = true, .done = on_scrub_read};
+	store_read(sc->store, &sc->read);
+}
+
+/* --- strays --- */
+
+static void on_strays_read(struct strays *t)
+{
+	struct scrub *sc = container_of(t, struct scrub, strays);
+	const bool quick = sc->store->config.now(sc->store->config.ctx) - sc->began <= QUICK_STEP;
+
+	sc->runs = quick ? MIN(2 * sc->runs, QUICK_RUNS) : MAX(sc->runs / 2, step_shared.runs);
+	step_ends(sc, -EINPROGRESS);
+}
+
+static void read_strays(struct scrub *sc)
+{
+	const struct scrub_step shared = {step_shared.pages, sc->runs};
+
+	if (!strays_read(sc->store, &sc->strays, disk_is_shared(sc->store, sc->began) ? shared : step_alone))
+		step_ends_later(sc, -EINPROGRESS);
+}
+
+/* Its block may have gone, or be another one by now. */
+static void read_suspect(struct scrub *sc)
+{
+	const struct stray *p = &sc->suspect;
+	struct store_block at;
+	const struct blk *b;
+
+	(void)store_get_block(sc->store, p->key.file, p->key.block, &at);
+	b = index_blk(sc->store, p->key.file, p->key.block);
+	sc->suspected = at.exists && b->shift && p->page < blk_pages(b);
+	if (sc->suspected)
+		read_pages(sc, b, p->keep, p->page, 1);
+	else
+		step_ends_later(sc, -EINPROGRESS);
+}
+
+/* True if its live pages have become strays. A damaged block is read, which reports it. */
+static bool note_fragmented(struct scrub *sc, struct blk *b)
+{
+	const struct scrub_step whole = {sc->pages, FRAGMENTED_RUNS};
+
+	if (step_end(sc->store, b, 0, whole) == sc->pages || b->damaged || b->partial)
+		return false;
+	for (unsigned leaf = 0; leaf < b->leaves_n; leaf++)
+		strays_note(&sc->strays, b, (struct table_id){leaf, 0}, index_leaf(sc->store, b, leaf, false));
+	return !b->damaged;
+}
+
+/* The last step of a block, unless they are too many. */
+static void note_retained(struct scrub *sc, struct blk *b)
+{
+	struct retained room;
+
+	for (; !strays_full(&sc->strays) && retained_seek(sc->store, b, &sc->table); sc->table.keep++)
+		strays_note(&sc->strays, b, sc->table, retained_get(sc->store, b, sc->table, &room));
+	sc->unfinished = strays_full(&sc->strays);
+	sc->read.file = sc->file;
+	sc->read.block = sc->block;
+	step_ends_later(sc, sc->unfinished ? -EINPROGRESS : 0);
+}
+
+/* --- blocks --- */
 
 static bool scrub_advance(struct scrub *sc)
 {
@@ -131,7 +216,6 @@ static bool scrub_advance(struct scrub *sc)
 			sc->started = true;
 			sc->page = 0;
 			sc->table = (struct table_id){0};
-			sc->verified = false;
 			return true;
 		}
 		sc->file = store_next_file(s, sc->file);
@@ -140,50 +224,59 @@ static bool scrub_advance(struct scrub *sc)
 	return false;
 }
 
+static void block_step(struct scrub *sc)
+{
+	struct store *s = sc->store;
+	struct blk *b = index_blk(s, sc->file, sc->block);
+	const struct scrub_step step = disk_is_shared(s, sc->began) ? step_shared : step_alone;
+
+	if (!sc->unfinished && b->retained)
+		retained_verify(s, b);
+	sc->pages = b->shift ? blk_pages(b) : 0;
+	sc->page = MIN(sc->page, sc->pages); /* the block may have gone since the last step */
+	if (!sc->unfinished && note_fragmented(sc, b))
+		sc->page = sc->pages;
+	if ((sc->unfinished || sc->page > 0) && sc->page == sc->pages && !b->damaged)
+		note_retained(sc, b);
+	else
+		read_pages(sc, b, 0, sc->page, step_end(s, b, sc->page, step) - sc->page);
+}
+
+static void pass_ends(struct scrub *sc)
+{
+	sc->file = 0;
+	sc->started = sc->walked = false;
+	sc->read = (struct store_read){0};
+	step_ends_later(sc, -ENOENT);
+}
+
 void store_scrub_next(struct store *s,
                       void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page),
                       void *ctx)
 {
 	struct scrub *sc = s->reads.scrub;
-	struct blk *b;
-	uint32_t end;
 
 	if (!sc) {
 		sc = s->reads.scrub = mem_new(sizeof(*sc));
-		sc->store = s;
+		*sc = (struct scrub){.store = s, .strays.done = on_strays_read, .runs = step_shared.runs};
 	}
 	CHECK(!sc->busy);
 	sc->busy = true;
 	sc->done = done;
 	sc->ctx = ctx;
 	sc->began = s->config.now(s->config.ctx);
-	if (!sc->unfinished && !scrub_advance(sc)) {
-		sc->later.fn = on_scrub_end;
-		store_later(s, &sc->later);
-		return;
+	if (s->failed) {
+		step_ends_later(sc, s->failed);
+	} else if (sc->suspected || strays_suspect(&sc->strays, &sc->suspect)) {
+		read_suspect(sc);
+	} else if (!strays_full(&sc->strays) && !sc->walked && (sc->unfinished || scrub_advance(sc))) {
+		block_step(sc);
+	} else if (sc->strays.n > 0) {
+		sc->walked |= !strays_full(&sc->strays);
+		read_strays(sc);
+	} else {
+		pass_ends(sc);
 	}
-	b = index_blk(s, sc->file, sc->block);
-	if (!sc->verified && b->retained)
-		retained_verify(s, b);
-	sc->verified = true;
-	sc->pages = b->shift ? blk_pages(b) : 0;
-	sc->page = MIN(sc->page, sc->pages); /* the block may have gone since the last step */
-	end = step_end(s, b, sc->page, disk_is_shared(s, sc->began) ? step_shared : step_alone);
-	sc->read.file = sc->file;
-	sc->read.block = sc->block;
-	sc->read.block_shift = b->shift ? b->shift : BLOCK_SHIFT_DEFAULT;
-	sc->read.off = sc->page * PAGE_BYTES;
-	sc->read.len = (end - sc->page) * PAGE_BYTES;
-	sc->read.keep = 0;
-	if (sc->page == sc->pages && retained_seek(s, b, &sc->table)) {
-		sc->read.keep = sc->table.keep;
-		sc->read.off = sc->table.leaf * LEAF_PAGES * PAGE_BYTES;
-		sc->read.len = MIN(sc->pages, LEAF_PAGES) * PAGE_BYTES;
-	}
-	sc->read.sums_only = false;
-	sc->read.background = true;
-	sc->read.done = on_scrub_read;
-	store_read(s, &sc->read);
 }
 
 struct store_range store_scrub_bad(const struct store *s)
@@ -194,4 +287,11 @@ struct store_range store_scrub_bad(const struct store *s)
 nsec_t store_scrub_due(const struct store *s)
 {
 	return s->reads.scrub ? s->reads.scrub->due : 0;
+}
+
+void scrub_free(struct store *s)
+{
+	if (s->reads.scrub)
+		strays_free(&s->reads.scrub->strays);
+	mem_free(s->reads.scrub);
 }

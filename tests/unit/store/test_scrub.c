@@ -1,7 +1,9 @@
 /* The scrubber's pace, in virtual time, on disks that do one thing at a time. */
 #include <criterion/criterion.h>
 
+#include "common/base/random.h"
 #include "core-server/store/bugs.h"
+#include "core-server/store/state.h"
 #include "tests/unit/store/suite.h"
 
 #define MIB (1u << 20)
@@ -22,6 +24,7 @@ static const struct sim_disk_faults spinning = {.serial = true, .byte_ps = 7000,
 
 static struct iobuf *data;
 static uint64_t version;
+static unsigned hours; /* snapshots of COLD */
 
 /* One pass, driven as the replica does it. */
 static struct {
@@ -56,9 +59,11 @@ static void on_written(struct store_req *req)
 
 static void write_pages(file_id_t file, uint64_t block, uint32_t first, uint32_t pages)
 {
+	const uint64_t epoch = file == COLD ? 1 + 2 * hours : 1;
 	struct store_req req = {.op = STORE_WRITE, .file = file, .block = block, .block_shift = SHIFT,
 	                        .off = first * PAGE_BYTES, .len = pages * PAGE_BYTES,
-	                        .data = {data, 0, pages * PAGE_BYTES}, .seal = 1, .version = {1, ++version},
+	                        .data = {data, 0, pages * PAGE_BYTES}, .seal = epoch,
+	                        .version = {epoch, ++version}, .stamped = epoch > 1, .keep = epoch - 1,
 	                        .done = on_written};
 
 	store_submit(rig.store, &req);
@@ -218,6 +223,108 @@ Test(store_scrub, scattered_pages_make_short_steps)
 	b = scrub_beside(commit, 10 * NSEC_SEC);
 	cr_assert(b.ended);
 	cr_assert_leq(b.longest, 50 * MS, "%d ms", (int)(b.longest / MS));
+}
+
+static double rate_beside_commits(const struct sim_disk_faults *disk)
+{
+	const nsec_t began = rig.now;
+
+	sim_disk_set_faults(rig.disk, disk);
+	scrub.good = 0;
+	cr_assert(scrub_beside(commit, 100 * NSEC_SEC).ended);
+	cr_assert(scrub.good == BLOCKS && scrub.bad == 0);
+	sim_disk_set_faults(rig.disk, &(struct sim_disk_faults){0});
+	return (double)(BLOCKS * BLOCK_PAGES + store_retained_pages(rig.store)) / (double)(rig.now - began);
+}
+
+/* A hundredth of the pages in each hour, with a checkpoint after each few of them. */
+static void age(void)
+{
+	struct random random;
+
+	random_seed(&random, 1);
+	for (hours = 1; hours <= 31; hours++)
+		for (unsigned i = 0; i < BLOCKS * BLOCK_PAGES / 100; i++) {
+			const uint32_t p = (uint32_t)random_below(&random, BLOCKS * BLOCK_PAGES);
+
+			write_pages(COLD, p / BLOCK_PAGES, p % BLOCK_PAGES, 1);
+			cr_assert(i % 4 || rig_checkpoint(&rig) == 0);
+		}
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert_gt(store_retained_pages(rig.store), BLOCKS * BLOCK_PAGES / 4);
+}
+
+/* As 0.3.0 did: a large write gets a new place. */
+static void scatter_live_pages(void)
+{
+	rig.store->config.large_bytes = PAGE_BYTES;
+}
+
+static void keeps_its_rate(void)
+{
+	const struct sim_disk_faults seeks = {.serial = true, .byte_ps = 5000, .seek_ns = 5 * MS};
+	double young[2];
+
+	fill(&(struct sim_disk_faults){0});
+	young[0] = rate_beside_commits(&seeks);
+	young[1] = rate_beside_commits(&ssd);
+	age();
+	cr_assert_geq(rate_beside_commits(&seeks) / young[0], 0.5);
+	cr_assert_geq(rate_beside_commits(&ssd) / young[1], 0.5);
+}
+
+Test(store_scrub, keeps_its_rate_on_an_aged_disk)
+{
+	keeps_its_rate();
+}
+
+Test(store_scrub, keeps_its_rate_where_live_pages_are_scattered_too)
+{
+	scatter_live_pages();
+	keeps_its_rate();
+}
+
+static bool is_any(void *ctx, const uint8_t *bytes UNUSED)
+{
+	return ++*(unsigned *)ctx % 100 == 0;
+}
+
+/* Live and retained ones, which have rotted or cannot be read. The data file has no other pages. */
+Test(store_scrub, finds_each_bad_one_among_scattered_pages)
+{
+	unsigned seen = 0, bad;
+
+	scatter_live_pages();
+	fill(&(struct sim_disk_faults){0});
+	age();
+	bad = sim_disk_rot_if(rig.disk, "data", is_any, &seen);
+	seen = 50;
+	bad += sim_disk_break_if(rig.disk, "data", is_any, &seen);
+	for (scrub.on = true; scrub.on;)
+		pass_time();
+	cr_assert(bad > 100 && scrub.bad == bad, "%u of %u", scrub.bad, bad);
+}
+
+/* Their places hold other bytes by the time that they are read. */
+Test(store_scrub, pages_that_change_after_they_were_noted_are_not_bad)
+{
+	struct store_req delete = {.op = STORE_DELETE, .file = COLD};
+
+	fill(&(struct sim_disk_faults){0});
+	age();
+	for (scrub.on = true; scrub.good < BLOCKS;)
+		pass_time();
+	scrub.on = false;
+	cr_assert_eq(rig_do(&rig, &delete), 0);
+	hours = 0;
+	rig_fill(data->data, MIB, 2);
+	for (unsigned round = 0; round < 2; round++) {
+		fill(&(struct sim_disk_faults){0});
+		write_pages(GUEST, round, 0, MIB / PAGE_BYTES);
+	}
+	for (scrub.on = true; scrub.on;)
+		pass_time();
+	cr_assert_eq(scrub.bad, 0);
 }
 
 /* Wherever it lies within the steps. */
