@@ -17,7 +17,8 @@ dc_library(dc_volume
 	projects/account.c projects/exports.c projects/limits.c projects/quota.c
 	quorums/ask.c quorums/narrow.c quorums/quorums.c
 	local/changes.c local/listing.c local/ring.c
-	recovery/copy.c recovery/copy_history.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
+	recovery/copy.c recovery/copy_ahead.c recovery/copy_history.c recovery/copy_salvage.c
+	recovery/recovery.c recovery/recovery_decide.c
 	recovery/recovery_list.c recovery/recovery_log.c recovery/recovery_quorums.c
 	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/move_plan.c repair/repair.c
 	repair/mend.c repair/pins.c repair/repair_poll.c repair/setback.c

@@ -184,4 +184,5 @@ enum leaseless_bug {
 	VOLUME_BUG_ANY_READER,        /* M9: any reader makes a writer release its lease at close */
 	VOLUME_BUG_COPIES_GAPS,       /* B13: a copy reads the pages between those that differ */
 	VOLUME_BUG_COPY_IMPATIENT,    /* B14: a copy is given up while its source seeks */
+	VOLUME_BUG_HEDGES_SEEKS,      /* B14: a read is hedged while its disk seeks */
 };

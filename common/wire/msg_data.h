@@ -43,7 +43,12 @@
 /* present: one bit per page asked for, bit 0 of byte 0 first; sums: 8 bytes and [payload] PAGE_BYTES
  * for each present page, in order. Absent pages are zeros. version, closed: of the live block, also with `at`.
  * With READ_STAMPS: `stamps` of all pages asked for (snapshot.h), and with `at` also `next`, the last epoch
- * that surely sees the same pages; 0: they are all live. at: repeats the request's. */
+ * that surely sees the same pages; 0: they are all live. at: repeats the request's.
+ *
+ * PENDING, from LEVEL_PROGRESS on: a large read takes long, but the disk works at a healthy pace. It is sent
+ * every READ_PROGRESS_EVERY while that is so, has no other field, and the answer follows. */
+#define LEVEL_PROGRESS 28
+#define READ_PROGRESS_EVERY (100 * NSEC_MSEC)
 #define MSG_READ_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(u32, off) X(u32, len) X(ver, version) \
 	X(u64, closed) X(u64, seal) X(span, present) X(span, sums) \

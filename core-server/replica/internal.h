@@ -124,7 +124,7 @@ struct read_state {
 	struct version min;
 	bool repair;
 	enum priority priority;
-	nsec_t due;               /* while parked */
+	nsec_t due;               /* parked: it is given up; reading: its sender is told of progress */
 	struct read_state *prev, *next;
 };
 
@@ -165,6 +165,7 @@ struct replica {
 
 	unsigned n_reads;
 	struct read_state *reading, *parked;
+	nsec_t progress_due;
 
 	struct peer *peers;
 	struct pruning *prunings;

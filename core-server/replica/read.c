@@ -5,6 +5,8 @@
  * snapshot has no epoch: what it sees never changes. */
 #include "core-server/replica/internal.h"
 
+#define PROGRESS_LOOK (10 * NSEC_MSEC)
+
 static void answer(struct read_state *s, enum status status)
 {
 	struct replica *r = s->r;
@@ -107,6 +109,7 @@ static void on_read(struct store_read *rd)
 static void start(struct read_state *s)
 {
 	s->rd.done = on_read;
+	s->due = s->r->env->now(s->r->env) + PROGRESS_LOOK;
 	DL_APPEND(s->r->reading, s);
 	store_read(s->r->store, &s->rd);
 }
@@ -229,9 +232,30 @@ void replica_reads_retry(struct replica *r, file_id_t file, uint64_t block)
 	}
 }
 
+/* Another replica would take as many seeks, so the reader does not ask one while it hears this (trap B14). */
+static nsec_t tell_progress(struct replica *r, nsec_t now)
+{
+	struct read_state *s;
+
+	if (!r->reading || r->env->levels.cluster < LEVEL_PROGRESS)
+		return NSEC_NEVER;
+	if (now < r->progress_due)
+		return r->progress_due;
+	DL_FOREACH(r->reading, s) {
+		struct msg m = {.type = MSG_TYPE_read_reply, .read_reply.status = STATUS_PENDING};
+
+		if (now < s->due || replica_fenced(r) || !store_read_progresses(r->store, &s->rd))
+			continue;
+		s->due = now + READ_PROGRESS_EVERY;
+		replica_reply(r, s->from, &m);
+	}
+	return r->progress_due = now + PROGRESS_LOOK;
+}
+
 /* Gives up on versions that did not become durable in time. */
 nsec_t replica_reads_tick(struct replica *r, nsec_t now)
 {
+	const nsec_t progress = tell_progress(r, now);
 	struct read_state *s;
 
 	while ((s = r->parked) != NULL && s->due <= now) {
@@ -239,7 +263,7 @@ nsec_t replica_reads_tick(struct replica *r, nsec_t now)
 		answer(s, STATUS_GAP);
 		read_free(s);
 	}
-	return r->parked != NULL ? r->parked->due : NSEC_NEVER;
+	return MIN(progress, r->parked != NULL ? r->parked->due : NSEC_NEVER);
 }
 
 void replica_reads_free(struct replica *r)

@@ -43,7 +43,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
 		clients/client_nbd.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
-		clients/content.c clients/guests.c clients/images.c clients/images_work.c clients/load.c clients/qemu.c
+		clients/content.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
 		clients/qemu_mount.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
@@ -72,7 +72,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/servers/votes_raft.c
 		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
 		scenarios/snapshots/clones.c scenarios/snapshots/history.c scenarios/snapshots/places.c scenarios/snapshots/rescue.c
-		scenarios/snapshots/repair_cost.c scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
+		scenarios/snapshots/aging.c scenarios/snapshots/repair_cost.c
+		scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
 		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_nbd_parse dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem

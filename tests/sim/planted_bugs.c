@@ -791,6 +791,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_COPIES_GAPS), BY_SCENARIO("b13")},
         {"copy-impatient", "B14: a copy is given up while its source seeks",
          BUGS(VOLUME_BUG_COPY_IMPATIENT), BY_SCENARIO("b14")},
+        {"hedges-seeks", "B14: a read is hedged while its disk seeks",
+         BUGS(VOLUME_BUG_HEDGES_SEEKS), BY_SCENARIO("b14")},
         {"tests-once", "M1: QEMU's test fails on a lock that was closed a moment ago",
          BUGS(VOLUME_BUG_TESTS_ONCE), BY_SCENARIO("m1")},
         {"turn-unseen", "M2: other hosts lock and test during a turn",

@@ -253,9 +253,14 @@ static void ask_next(struct leaseless_piece *p)
 	timer_set(f->v, &p->timer, f->v->now + peer_resend_after(f->v, m.dst));
 }
 
-static void on_silence(struct volume *v UNUSED, struct vol_timer *t)
+static void on_silence(struct volume *v, struct vol_timer *t)
 {
-	ask_next(container_of(t, struct leaseless_piece, timer));
+	struct leaseless_piece *p = container_of(t, struct leaseless_piece, timer);
+
+	if (v->now < rpc_progress_until(p->rpc))
+		timer_set(v, t, rpc_progress_until(p->rpc));
+	else
+		ask_next(p);
 }
 
 static void piece_start(struct leaseless_piece *p, const struct versions *versions)

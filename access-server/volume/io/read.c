@@ -467,8 +467,9 @@ static nsec_t hedge_at(const struct read_piece *p)
 	const struct peer *peer = peer_get(v, p->server[p->last]);
 	const nsec_t copy = MIN((p->to - p->from) / HEDGE_UNIT * HEDGE_PER_UNIT, HEDGE_SILENT_MAX);
 	const nsec_t silent = peer->silent_since + copy, busy = p->asked_at + HEDGE_BUSY_TIMES * copy;
+	const nsec_t usual = (peer->down ? p->asked_at : MAX(p->asked_at, MIN(silent, busy))) + p->patience;
 
-	return (peer->down ? p->asked_at : MAX(p->asked_at, MIN(silent, busy))) + p->patience;
+	return MAX(usual, rpc_progress_until(p->rpc));
 }
 
 /* --- bad pages --- */

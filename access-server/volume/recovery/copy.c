@@ -23,7 +23,7 @@
 #define COPIES_MAX 64
 #define COPIES_BYTES_MAX (32u << 20)
 #define COPIES_BYTES_MIN (8u << 20)
-#define CHARGE_LEAST_SHARE 8 /* so these are exceeded eightfold at most, if all steps turn large at once */
+#define CHARGE_LEAST_SHARE 16 /* so these are exceeded as many times at most, if all steps turn large at once */
 #define COPIES_TAKE NSEC_SEC /* background copies under way, at the rate at which they end */
 #define BUSY_PAUSE (100 * NSEC_MSEC)
 #define AHEAD (20 * NSEC_MSEC) /* small copies may begin a little too early */
@@ -74,13 +74,23 @@ void copy_pay(const struct copy *c)
 		    MAX(v->recovery.copies_paid, v->now) + (nsec_t)(bytes * NSEC_SEC / rate);
 }
 
+/* Its first step brings nearly all pages. To count them only at the end would keep others from beginning. */
+static void count_as_copied(struct copy *c, uint64_t bytes)
+{
+	struct volume *v = c->f->v;
+
+	bytes = MIN(bytes, (uint64_t)c->bytes - c->counted);
+	meter_add(&v->recovery.copied, bytes, COPIES_TAKE, v->now);
+	c->counted += (uint32_t)bytes;
+}
+
 void copy_end(struct copy *c, enum copy_result result)
 {
 	struct volume *v = c->f->v;
 
 	timer_stop(v, &c->timer);
 	if (result == COPY_DONE) {
-		meter_add(&v->recovery.copied, c->bytes, COPIES_TAKE, v->now);
+		count_as_copied(c, c->bytes);
 		v->recovery.copies_done++;
 	}
 	c->done(c, result);
@@ -92,6 +102,7 @@ void copy_free(struct copy *c)
 
 	timer_stop(c->f->v, &c->timer);
 	rpc_cancel(c->rpc);
+	ahead_drop(c);
 	if (b)
 		b->retain--;
 	c->f->v->recovery.copies--;
@@ -178,6 +189,8 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 		peer_acknowledged(c->f->v, m->src, r);
 	space_copy_answered(c->f->v, m->src, status);
 	if (status == STATUS_OK && c->step)
+		count_as_copied(c, (uint64_t)c->wanted * PAGE_BYTES);
+	if (status == STATUS_OK && c->step)
 		history_goes_on(c, true);
 	else if (status == STATUS_OK)
 		copy_end(c, COPY_DONE);
@@ -246,8 +259,7 @@ void copy_install(struct copy *c)
 
 /* --- reading --- */
 
-static struct msg read_of(const struct copy *c, unsigned replica, unsigned flags, uint32_t first,
-                          uint32_t pages)
+struct msg copy_request(const struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages)
 {
 	struct msg m = {.type = MSG_TYPE_read, .dst = c->server[replica], .priority = c->priority};
 
@@ -264,10 +276,17 @@ static struct msg read_of(const struct copy *c, unsigned replica, unsigned flags
 void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages,
                bool (*done)(struct rpc *rpc, const struct msg *m))
 {
-	const struct msg m =
-		read_of(c, replica, flags | (block_is_stamped(c->f, c->no) ? READ_STAMPS : 0), first, pages);
+	const unsigned stamps = block_is_stamped(c->f, c->no) ? READ_STAMPS : 0;
+	const struct msg m = copy_request(c, replica, flags | stamps, first, pages);
 
 	c->rpc = file_rpc(c->f, &m, done, c, 0);
+}
+
+/* The time that a source has spent on scattered pages does not count (trap B14). */
+static void note_progress(struct copy *c)
+{
+	if (c->rpc && !PLANTED(VOLUME_BUG_COPY_IMPATIENT))
+		c->began = MAX(c->began, c->rpc->progressed);
 }
 
 /* Checks an answer. False: the caller returns *finished at once, since the answer does not help or the copy
@@ -281,6 +300,7 @@ bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished)
 	if (r->status == STATUS_BUSY)
 		return false;
 	peer_answered(c->f->v, m, r->status);
+	note_progress(c);
 	*finished = true;
 	c->rpc = NULL;
 	rpc_cancel(rpc);
@@ -320,7 +340,7 @@ static void read_source(struct copy *c);
 static void read_wanted(struct copy *c)
 {
 	const uint32_t pages = c->page_end - c->page_at;
-	struct msg m = read_of(c, c->from, 0, c->page_at, pages);
+	struct msg m = copy_request(c, c->from, 0, c->page_at, pages);
 	uint8_t wanted[BLOCK_PAGES_MAX / 8] = {0};
 
 	for (uint32_t i = 0; i < pages; i++)
@@ -403,7 +423,8 @@ void copy_read_source(struct copy *c)
 	c->spare = c->spares;
 	c->began = c->f->v->now;
 	timer_set(c->f->v, &c->timer, c->began + time_for(c));
-	read_source(c);
+	if (!ahead_take(c))
+		read_source(c);
 }
 
 /* What a pin sees never changes. */
@@ -463,12 +484,10 @@ static void differences(struct copy *c)
 		c->data = iobuf_new_reserve(c->wanted * PAGE_BYTES);
 }
 
-static bool on_source_sums(struct rpc *rpc, const struct msg *m);
-
 static void read_source(struct copy *c)
 {
 	copy_read(c, c->from, c->at_once ? 0 : READ_SUMS_ONLY, 0, block_len(c->f, c->no) / PAGE_BYTES,
-	          on_source_sums);
+	          copy_on_source_sums);
 }
 
 /* Takes all pages from an answer that has data and checksums. */
@@ -508,6 +527,7 @@ static void step_compare(struct copy *c, const struct msg_read_reply *r)
 	spread(c, SOURCE, r);
 	differences(c);
 	charge_step(c);
+	ahead_ask(c, history_step_after(c));
 	if (c->pages > 0)
 		read_more(c);
 	else if (any_differs(c))
@@ -516,36 +536,32 @@ static void step_compare(struct copy *c, const struct msg_read_reply *r)
 		history_goes_on(c, false);
 }
 
-static bool on_source_sums(struct rpc *rpc, const struct msg *m)
+void copy_source_sums(struct copy *c, const struct msg *m)
 {
-	struct copy *c = rpc->ctx;
 	const struct msg_read_reply *r = &m->read_reply;
 	struct rank source, target = {c->old_closed, c->old};
 	struct block *b = block_find(c->f, c->no);
-	bool finished;
 
-	if (!copy_take(rpc, m, &finished))
-		return finished;
 	if (c->at_once && (r->status == STATUS_BAD_PAGE ||
 	                   (r->status == STATUS_OK && !read_reply_good(c->f, r, m->payload)))) {
 		c->at_once = false; /* reading only the checksums shows which page is bad */
 		read_source(c);
-		return true;
+		return;
 	}
 	if (r->status == STATUS_UNKNOWN && c->f->lease.mode == LEASE_EXCLUSIVE)
 		lag_note_blank(c->f, m->src);
 	if (c->step && r->status == STATUS_NOT_FOUND) {
 		history_lacks(c);
-		return true;
+		return;
 	}
 	if (r->status != STATUS_OK || (b && version_cmp(r->version, b->freed) < 0) ||
 	    !history_take_stamps(c, SOURCE, r)) {
 		copy_end(c, r->status == STATUS_BAD_PAGE ? COPY_BAD : COPY_AGAIN);
-		return true;
+		return;
 	}
 	if (c->step) {
 		step_compare(c, r);
-		return true;
+		return;
 	}
 	c->at = r->version;
 	c->at_closed = r->closed;
@@ -555,10 +571,10 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 	source = (struct rank){MAX(c->at_closed, c->closed), r->version};
 	if (rank_cmp(source, target) < 0 && !PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
 		copy_end(c, outranked(c));
-		return true;
+		return;
 	}
 	if (history_begins(c))
-		return true;
+		return;
 	spread(c, SOURCE, r);
 	tell_pages(b, r);
 	/* Nothing to copy. But if `closed` has to rise on the target, INSTALL is needed all the same (trap
@@ -566,7 +582,7 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 	if (version_eq(c->at, c->old) && !c->whole && c->closed == 0 && c->old_closed >= c->at_closed &&
 	    !c->stamps[SOURCE]) {
 		copy_end(c, COPY_DONE);
-		return true;
+		return;
 	}
 	differences(c);
 	if (c->charge < c->bytes)
@@ -577,7 +593,16 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 		read_more(c);
 	else
 		copy_install(c);
-	return true;
+}
+
+bool copy_on_source_sums(struct rpc *rpc, const struct msg *m)
+{
+	struct copy *c = rpc->ctx;
+	bool finished;
+
+	if (copy_take(rpc, m, &finished))
+		copy_source_sums(c, m);
+	return finished;
 }
 
 static bool on_target_sums(struct rpc *rpc, const struct msg *m)
@@ -606,27 +631,6 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	return true;
 }
 
-/* True if a program may be waiting for this copy, or for its place. */
-static bool holds_up(struct copy *c)
-{
-	const struct file *f = c->f;
-	const uint64_t before = c->unflushed;
-
-	c->unflushed = f->blocks.unflushed ? f->blocks.unflushed->n + 1 : 0;
-	return (c->unflushed && c->unflushed == before) || f->engine.waiting || space_waits(f) ||
-	       f->lease.phase != PHASE_IDLE;
-}
-
-/* A slow disk takes seconds for scattered pages, and answers other requests at once meanwhile (trap B14). One
- * that hangs looks the same, so it gets that time only while nobody waits (P6). */
-static bool source_may_seek(struct copy *c, const struct peer *p)
-{
-	const struct msg *m = &c->rpc->m;
-
-	return m->type == MSG_TYPE_read && !(m->read.flags & READ_SUMS_ONLY) && !p->down && !holds_up(c) &&
-	       !PLANTED(VOLUME_BUG_COPY_IMPATIENT);
-}
-
 /* Gives up a copy from or to a server that hangs, so that others can begin. But if all servers are slow, it
  * goes on: otherwise copies would begin again and again, and none would ever end. */
 static void on_copy_timer(struct volume *v, struct vol_timer *t)
@@ -634,8 +638,9 @@ static void on_copy_timer(struct volume *v, struct vol_timer *t)
 	struct copy *c = container_of(t, struct copy, timer);
 	const struct peer *p = c->rpc ? peer_get(v, c->rpc->m.dst) : NULL;
 
-	if (p && v->now < c->began + GIVE_UP_SLOW &&
-	    ((p->lag >= SLOW && v->now < p->answered + GIVE_UP) || source_may_seek(c, p)))
+	note_progress(c);
+	if (v->now < c->began + time_for(c) ||
+	    (p && v->now < c->began + GIVE_UP_SLOW && p->lag >= SLOW && v->now < p->answered + GIVE_UP))
 		timer_set(v, t, v->now + NSEC_SEC);
 	else
 		copy_end(c, COPY_AGAIN);

@@ -22,6 +22,13 @@ enum page_state {
 
 enum { SOURCE, TARGET };
 
+/* copy_ahead.c */
+struct copy_ahead {
+	uint64_t step;
+	struct rpc *rpc;               /* the request for its checksums, */
+	struct msg_read_reply *reply;  /* ... or else the answer */
+};
+
 struct copy {
 	struct copy *prev, *next;      /* in a list of whoever started it */
 	struct file *f;
@@ -67,10 +74,11 @@ struct copy {
 	bool again;                    /* it did not, and has to: the block was written in between */
 	uint32_t bytes;                /* how much memory it may need */
 	uint32_t charge;               /* what it counts as: less, while it replays small steps */
+	uint32_t counted;              /* of `bytes`, in the rate at which copies end */
 	bool retains;                  /* the block's records are kept until the copy is done */
 	struct rpc *rpc;
-	nsec_t began;
-	uint64_t unflushed;            /* the oldest such record at the timer's last look, plus 1 */
+	struct copy_ahead ahead;
+	nsec_t began;                  /* its present step, or when the source last told of progress */
 	struct vol_timer timer;
 };
 
@@ -90,6 +98,7 @@ uint32_t block_len(const struct file *f, uint64_t no);
 /* --- between copy.c and copy_salvage.c --- */
 void copy_end(struct copy *c, enum copy_result result);
 bool copy_same_sum(const struct copy *c, uint32_t p);
+struct msg copy_request(const struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages);
 void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages,
                bool (*done)(struct rpc *rpc, const struct msg *m));
 /* Checks an answer. False: the caller returns *finished at once, since the answer does not help or the copy
@@ -98,6 +107,14 @@ bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished);
 void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data);
 void copy_install(struct copy *c);  /* the last step: sends everything to the target */
 void copy_read_source(struct copy *c); /* forgets what was read of it, and begins with its checksums */
+void copy_source_sums(struct copy *c, const struct msg *m); /* goes on with these; the copy may end */
+bool copy_on_source_sums(struct rpc *rpc, const struct msg *m);
+
+/* --- copy_ahead.c --- */
+
+void ahead_ask(struct copy *c, uint64_t step); /* 0: no step follows */
+bool ahead_take(struct copy *c);               /* true: copy.step goes on with what was asked */
+void ahead_drop(struct copy *c);
 
 /* --- copy_history.c --- */
 
@@ -105,6 +122,7 @@ void copy_read_source(struct copy *c); /* forgets what was read of it, and begin
 bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_reply *r);
 bool history_may_differ(const struct copy *c);  /* some pin is newer than the target */
 bool history_begins(struct copy *c);            /* true: a step comes before the source's live pages */
+uint64_t history_step_after(const struct copy *c);    /* the present one; 0: the live pages */
 void history_goes_on(struct copy *c, bool installed); /* the target has the state of the step */
 void history_lacks(struct copy *c);             /* the source has not */
 /* Fills in what a stamped file needs. The caller frees m->stamps. */

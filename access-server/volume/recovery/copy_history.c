@@ -51,6 +51,13 @@ bool history_begins(struct copy *c)
 	return true;
 }
 
+uint64_t history_step_after(const struct copy *c)
+{
+	const uint64_t pin = c->same_until ? pin_above(pins_of(c), c->same_until) : 0;
+
+	return pin < c->live ? pin : 0;
+}
+
 /* The source has told up to which epoch pins see the same pages. */
 void history_goes_on(struct copy *c, bool installed)
 {

@@ -2,6 +2,7 @@
 #include "access-server/volume/state.h"
 
 #define RESEND_MAX (2 * NSEC_SEC)
+#define PROGRESS_HOLDS (5 * READ_PROGRESS_EVERY) /* a server that hangs costs less than a second (P6) */
 #define LAG_MAX (5 * NSEC_SEC)
 #define ANSWER_RATE (4u << 20) /* bytes a second; how long to wait for data before asking again */
 
@@ -315,6 +316,16 @@ void rpc_cancel(struct rpc *rpc)
 	mem_free(rpc);
 }
 
+nsec_t rpc_progress_until(struct rpc *const *rpc)
+{
+	nsec_t until = 0;
+
+	for (unsigned i = 0; i < REPLICAS && !PLANTED(VOLUME_BUG_HEDGES_SEEKS); i++)
+		if (rpc[i] && rpc[i]->progressed && !peer_get(rpc[i]->v, rpc[i]->m.dst)->down)
+			until = MAX(until, rpc[i]->progressed + PROGRESS_HOLDS);
+	return until;
+}
+
 /* What all replies to requests under a lease have. */
 struct reply_head {
 	bool fits; /* it is of the right type and about the right thing; otherwise the rest means nothing */
@@ -382,6 +393,10 @@ struct sealed rpc_recv(struct volume *v, const struct msg *m)
 	if (!rpc || rpc->m.dst != m->src)
 		return sealed;
 	peer_get(v, m->src)->down = false;
+	if (m->type == MSG_TYPE_read_reply && m->read_reply.status == STATUS_PENDING) {
+		rpc->progressed = v->now;
+		return sealed;
+	}
 	peer_took(v, m->src, rpc->sent_at);
 	if ((rpc->f && !reply_counts(rpc, m, &sealed)) || !rpc->done(rpc, m)) {
 		rpc->sent_at = 0; /* the time of the next answer must not be measured from here */

@@ -96,6 +96,7 @@ struct rpc {
 	struct msg m;          /* its spans point to `bytes` */
 	uint8_t *bytes;        /* copies of the spans */
 	nsec_t sent_at;        /* 0: it could not be sent yet */
+	nsec_t progressed;     /* of a read: when its server last told that the disk works on; or 0 */
 	nsec_t wait;
 	uint64_t end;          /* see peer_sent() */
 	bool refused;          /* the last attempt to send it failed */
@@ -117,6 +118,9 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct msg *m,
                              bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
 void rpc_cancel(struct rpc *rpc); /* may be NULL */
+/* Until when no further replica is asked for a read, because one of those that were tells of progress. `rpc`
+ * has REPLICAS entries, and any may be NULL. */
+nsec_t rpc_progress_until(struct rpc *const *rpc);
 
 /* A core server is sealed above the epoch of the lease on `f`: another server has taken the file (trap A10c).
  * The reply was not used. The receiver of this has to end the lease, and so the work that was done under it. */

@@ -294,7 +294,7 @@ static bool same_replicas(const struct part *p)
 	return same == n && n == p->replicas;
 }
 
-static void on_part_timer(struct volume *v UNUSED, struct vol_timer *t)
+static void on_part_timer(struct volume *v, struct vol_timer *t)
 {
 	struct part *p = container_of(t, struct part, timer);
 	struct view *w = p->read->view;
@@ -305,6 +305,10 @@ static void on_part_timer(struct volume *v UNUSED, struct vol_timer *t)
 	}
 	if (!view_holds(w, p->era) || !view_ready(w) || !same_replicas(p)) {
 		part_begin(p);
+		return;
+	}
+	if (v->now < rpc_progress_until(p->rpc)) {
+		timer_set(v, t, rpc_progress_until(p->rpc));
 		return;
 	}
 	if (p->asked == p->replicas && !all_bad(p)) { /* a stale one may have been repaired */

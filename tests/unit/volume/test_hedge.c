@@ -125,3 +125,18 @@ Test(volume_hedge, a_read_is_hedged_though_the_server_answers_others)
 		near_answers();
 	}
 }
+
+/* P6: its disk seeks for seconds, and then hangs. */
+Test(volume_hedge, a_read_waits_while_its_server_tells_of_progress)
+{
+	struct msg q;
+
+	reads(handle, 0, MIB);
+	q = *asked(MSG_TYPE_read, 11);
+	for (unsigned i = 0; i < 30; i++) {
+		answer(&q, &(struct msg){.type = MSG_TYPE_read_reply, .read_reply.status = STATUS_PENDING});
+		pass(READ_PROGRESS_EVERY);
+		cr_assert_null(asked(MSG_TYPE_read, 21));
+	}
+	cr_assert_leq(hedged_after(), 500);
+}
