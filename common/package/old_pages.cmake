@@ -1,17 +1,21 @@
-# Messages, alerts and manual pages of 0.2.0 name pages at the top of the installed manual. Each of those names gets a
-# short page that leads to today's pages. A symbolic link would not do: the page's own links are relative to its folder.
+# Messages, alerts and manual pages of earlier releases name pages that have moved since. Each of those names gets a short
+# page that leads to today's pages. A symbolic link would not do: the page's own links are relative to its folder.
 
 # old_page(name pages...)
 function(old_page name)
+	get_filename_component(folder ${name} DIRECTORY)
+	string(REGEX REPLACE ".+" "../" top "${folder}")
 	set(text "# This page has moved\n\n")
 	foreach(page ${ARGN})
-		string(APPEND text "- [${page}.md](${page}.md)\n")
+		string(APPEND text "- [${page}.md](${top}${page}.md)\n")
 	endforeach()
-	string(APPEND text "\n[README.md](README.md) is the index of the manual.\n")
+	string(APPEND text "\n[README.md](${top}README.md) is the index of the manual.\n")
 	file(CONFIGURE OUTPUT old_pages/${name}.md CONTENT "${text}")
-	install(FILES ${CMAKE_CURRENT_BINARY_DIR}/old_pages/${name}.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+	install(FILES ${CMAKE_CURRENT_BINARY_DIR}/old_pages/${name}.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder}
+		COMPONENT manual)
 endfunction()
 
+# Of 0.1.0 and 0.2.0.
 old_page(by-hand how-to/set-up-by-hand)
 old_page(disaster how-to/restore how-to/rescue-files how-to/site-is-gone reference/catalog reference/rescue)
 old_page(libvirt how-to/libvirt how-to/remount how-to/restart-a-lost-guest)

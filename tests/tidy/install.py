@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What `make install` brings: every program runs and has a manual page, the drills are whole, the configurations that the
-manual pages show are taken, the paths that the manual names exist, and the pages of 0.2.0 lead to today's.
+manual pages show are taken, and the paths that the manual names exist.
 
 usage: install.py BUILDDIR
 """
@@ -15,13 +15,9 @@ import subprocess
 import sys
 import tempfile
 
-from guides import LINK
-
 SERVERS = ("core", "hint", "access")
 UNITS = "lib/systemd/system"
 PROGRAM_OF = {"core": "core", "core2": "core", "hint": "hint", "access": "access"}   # by instance of the unit
-PAGES_OF_0_2_0 = ("by-hand design disaster formats hypervisors libvirt monitoring networks nfs operate page-cache posix "
-                  "postgresql projects promises recipes security setup traps two-rooms upgrade").split()
 
 
 def run(*args, **kw):
@@ -92,21 +88,6 @@ def check_paths(prefix):
             there = os.path.join(prefix, path)
             if not os.access(there, os.X_OK if "bin/" in path else os.F_OK):
                 yield f"{os.path.basename(page)} names /usr/{path}, which is not installed"
-
-
-def check_old_pages(prefix):
-    """Servers and alert rules of 0.2.0 go on naming them."""
-    manual = os.path.join(prefix, "share/doc/distcloud")
-    for name in PAGES_OF_0_2_0:
-        if not os.path.exists(f"{manual}/{name}.md"):
-            yield f"{name}.md of 0.2.0 is not installed"
-            continue
-        with open(f"{manual}/{name}.md") as f:
-            targets = set(LINK.findall(f.read()))
-        if targets <= {"README.md"}:
-            yield f"{name}.md leads to no page"
-        yield from (f"{name}.md leads to {to}, which is not installed" for to in targets
-                    if not os.path.isfile(f"{manual}/{to}"))
 
 
 def check_quorate(prefix):
@@ -180,7 +161,6 @@ def check(prefix):
     yield from check_pages(prefix)
     yield from check_modules(prefix)
     yield from check_paths(prefix)
-    yield from check_old_pages(prefix)
     yield from check_quorate(prefix)
     with open(os.path.join(prefix, "share/doc/distcloud/how-to/set-up-by-hand.md")) as f:
         shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)

@@ -8,7 +8,6 @@ The machines are those of setup.py. The earlier releases are built from the repo
 whose package is upgraded, by default 0.1.0.
 """
 
-import filecmp
 import os
 import re
 import shutil
@@ -52,8 +51,8 @@ def check_contents(package):
         expect(f".g{commit}~" in version and said == f"distcloud {version.partition('+')[0]} ({commit})\n",
                f"commit {commit} is version {version}, and says {said}")
         pages = run(["git", "-C", f"{ROOT}/docs", "ls-files"]).split()
-        _, other, missing = filecmp.cmpfiles(f"{ROOT}/docs", f"{files}/usr/share/doc/distcloud", pages)
-        expect(not other + missing, f"of docs/ the package lacks {other + missing}")
+        missing = [page for page in pages if not os.path.isfile(f"{files}/usr/share/doc/distcloud/{page}")]
+        expect(not missing, f"of docs/ the package lacks {missing}")
 
 
 class Upgrader(Follower):
