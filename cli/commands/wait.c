@@ -46,13 +46,24 @@ static bool cores_are_known(const json_t *servers, char lack[LACK_BYTES])
 	return true;
 }
 
+static bool has_logs(const json_t *status, const json_t *core)
+{
+	const json_t *home, *id;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home)
+		json_array_foreach(json_object_get(home, "servers"), k, id)
+			if (json_equal(id, json_object_get(core, "id")))
+				return true;
+	return false;
+}
+
 /* A block needs two of its three replicas. They are in three sites, or on three disks of the only one. With
  * local durability, the last commits are in the guest's own site alone. */
 static bool cores_suffice(const json_t *status, server_id_t access, char lack[LACK_BYTES])
 {
 	const json_t *servers = json_object_get(status, "servers"), *down = NULL, *s;
 	const char *own = ctl_text(ctl_entry(servers, access), "site"), *site = NULL;
-	const bool logs_wait = ctl_number(json_object_get(status, "durability"), "waiting_files") > 0;
 	bool one_site = true, any_runs = false;
 	size_t i;
 
@@ -69,7 +80,7 @@ static bool cores_suffice(const json_t *status, server_id_t access, char lack[LA
 		if (down && (one_site || !ctl_is(s, "site", ctl_text(down, "site"))))
 			return lacks(lack, "core servers %" PRIu64 " and %" PRIu64 " are down",
 			             ctl_number(down, "id"), ctl_number(s, "id"));
-		if (!any_runs || (logs_wait && ctl_is(s, "site", own)))
+		if (!any_runs || (ctl_is(s, "site", own) && has_logs(status, s)))
 			return lacks(lack, "core server %" PRIu64 "%s is down", ctl_number(s, "id"),
 			             ctl_place(s));
 		down = s;

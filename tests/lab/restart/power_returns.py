@@ -2,9 +2,16 @@
 """`distcloud wait` after a power cut: it ends when a guest can read and commit, and no sooner, in whatever order votes and data
 return. boot_guests.py has its service under systemd.
 
-usage: power_returns.py BINDIR DIRECTORY [two | one]      two data sites and a witness; one site with three disks
+usage: power_returns.py BINDIR DIRECTORY [PART]
+
+Without PART there are three sites.
+PART:  one     one site with three disks
+       two     two data sites and a witness, where flushes wait for both
+       alone   ... or where one goes on
+       home    three sites, and a disk with local durability
 """
 
+import contextlib
 import json
 import os
 import subprocess
@@ -15,6 +22,7 @@ from cluster import Cluster, main_guard, run, wait_for
 from posix_calls import expect
 
 SHAPE = "".join(sys.argv[3:])
+ROOMS = dict(sites=2, cores=1, hints=(1, 1, 1))
 DATA = os.urandom(1 << 20)
 
 
@@ -39,7 +47,7 @@ class Waiter:
     def ends(self):
         wait_for("the wait to end", lambda: self.process.poll() is not None, 120)
         expect(f"its exit code, after {self.said()}", self.process.returncode, 0)
-        with open(f"{self.server.mount}/disk", "r+b") as f:
+        with open(f"{self.server.mount}/vm/disk", "r+b") as f:
             expect("the disk has its data", f.read() == DATA, True)
             os.pwrite(f.fileno(), DATA[:4096], 0)
             os.fsync(f.fileno())
@@ -73,6 +81,20 @@ def two_sites(cluster, access):
     waiter.ends()
 
 
+def alone(cluster, access):
+    start([s for s in cluster.servers if s.site != cluster.sites[1]])
+    Waiter(access).ends()
+
+
+def home(cluster, access):
+    (own,) = cluster.of("core", access.site)
+    start([s for s in cluster.servers if s is not own])
+    waiter = Waiter(access)
+    waiter.waits_for("is down")
+    start([own])
+    waiter.ends()
+
+
 def one_site(cluster, access):
     cores = cluster.of("core")
     start([*cluster.of("hint"), access, cores[0]])
@@ -84,19 +106,27 @@ def one_site(cluster, access):
 
 def test(cluster):
     cluster.start()
-    if SHAPE == "two":
-        cluster.distcloud("policy", "set", "--alone", "wait")
+    if SHAPE in ("two", "alone"):
+        cluster.distcloud("policy", "set", "--alone", "wait" if SHAPE == "two" else "go-on")
     cluster.wait_healthy()
     access = cluster.of("access")[0]
-    with open(f"{access.mount}/disk", "wb") as f:
-        f.write(DATA)
-        f.flush()
-        os.fsync(f.fileno())
+    os.mkdir(f"{access.mount}/vm")
+    if SHAPE == "home":
+        cluster.distcloud("durability", "set", "--yes", f"{access.mount}/vm", "local")
+    disk = os.open(f"{access.mount}/vm/disk", os.O_WRONLY | os.O_CREAT)
+
+    def commit():
+        os.pwrite(disk, DATA, 0)
+        os.fsync(disk)
+        return SHAPE != "home" or cluster.status()["durability"]["logs"]
+    wait_for("an intent log", commit, 60, 0.2)
     run(argv(access, "1min"))
     cluster.kill_all()
-    {"": three_sites, "two": two_sites, "one": one_site}[SHAPE](cluster, access)
+    with contextlib.suppress(OSError):
+        os.close(disk)
+    {"": three_sites, "two": two_sites, "alone": alone, "home": home, "one": one_site}[SHAPE](cluster, access)
 
 
 if __name__ == "__main__":
-    shape = {"": dict(cores=1), "two": dict(sites=2, cores=1, hints=(1, 1, 1)), "one": dict(sites=1, cores=3)}[SHAPE]
+    shape = {"two": ROOMS, "alone": ROOMS, "one": dict(sites=1, cores=3)}.get(SHAPE, dict(cores=1))
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], options={"core": {"capacity": "1GiB", "journal": "8MiB"}}, **shape)))
