@@ -62,8 +62,8 @@ def check_units(prefix):
 
 
 def check_tunnel(prefix):
-    """With the drop-in of use-a-tunnel.md, systemd stops what uses the mount, then each server, and then the tunnel."""
-    with open(os.path.join(prefix, "share/doc/distcloud/how-to/use-a-tunnel.md")) as f:
+    """With the drop-in of connect-sites.md, systemd stops what uses the mount, then each server, and then the tunnel."""
+    with open(os.path.join(prefix, "share/doc/distcloud/how-to/connect-sites.md")) as f:
         path, text = re.search(r"`/etc/systemd/system/(\S+\.conf)`.*?```ini\n(.*?)```", f.read(), re.S).groups()
     path = os.path.join(prefix, "etc", path)
     os.makedirs(os.path.dirname(path))
@@ -74,7 +74,7 @@ def check_tunnel(prefix):
             **os.environ, "SYSTEMD_LOG_LEVEL": "debug", "SYSTEMD_UNIT_PATH": f"{prefix}/etc:{prefix}/{UNITS}:"})[1]
         for order in ["After: wg-quick@wg0.service"] + ["Before: remote-fs.target"] * (name == "access"):
             if order not in said:
-                yield f"use-a-tunnel.md: distcloud@{name} lacks {order}"
+                yield f"connect-sites.md: distcloud@{name} lacks {order}"
 
 
 def check_paths(prefix):
