@@ -56,13 +56,13 @@ def faults(root):
     rows = rows_of(table)
     if len(rows) != len(re.findall(r"\bX\(", table)):
         yield f"{TABLE}: a row cannot be read"
-    listed = {m[1]: m[0] for m in re.finditer(r"(?m)^- \*\*`([\w-]+)`\*\*.*\n(  - To do: .*\n)?", read(f"{root}/{MANUAL}"))}
+    listed = {m[1]: m[0] for m in re.finditer(r"(?m)^- \*\*`([\w-]+)`\*\*.*\n", read(f"{root}/{MANUAL}"))}
     source = "".join(read(path) for top in ("hint-server", "cli")
                      for path in glob.glob(f"{root}/{top}/**/*.c", recursive=True))
     for row in rows:
-        name, code, severity, _, text, remedy = row
+        name, code, severity, _, text, _ = row
         yield from (f"{TABLE}: {code}: {why}" for why in check_row(*row))
-        entry = f"- **`{code}`** ({severity.lower()}): {text.replace('|', '/')}\n" + (remedy and f"  - To do: {remedy}\n")
+        entry = f"- **`{code}`** ({severity.lower()}): {text.replace('|', '/')}\n"
         if listed.get(code) != entry:
             yield f"{MANUAL} needs this entry, followed by its notes:\n{entry}"
         if not re.search(rf"\bPROBLEM_{name}\b|PROBLEM_ADD\(\w+, {name}\b", source):
