@@ -87,7 +87,7 @@
  * completely. */
 #define MSG_CLOSE(X) X(u64, file) X(u64, map) X(u64, epoch) X(u8, complete) X(span, exceptions)
 #define MSG_CLOSE_REPLY(X) X(u16, status) X(u64, file) X(u64, epoch) X(u64, seal)
-#define MSG_SPACE(X) X(u64, want) X(u64, unused) X(u64, paid) /* the last two: replica/space.c */
+#define MSG_SPACE(X) X(u64, want) X(u64, unused) X(u64, paid) /* the last two: replica/requests/space.c */
 #define MSG_SPACE_REPLY(X) X(u16, status) X(u64, granted) X(u64, free) X(u64, total)
 /* A hint that these files, 8 bytes each, are gone: the server asks the catalog before it deletes anything. */
 #define MSG_FORGET(X) X(span, files)

@@ -1,4 +1,7 @@
 dc_library(dc_replica
-	replica.c change.c file_state.c validate.c write.c seal.c read.c list.c install.c close.c space.c
-	collect.c collect_moved.c scrub.c disk_rollback.c pins.c changed_pages.c
+	replica.c
+	state/admit.c state/change.c state/disk_rollback.c state/file_state.c state/validate.c
+	background/collect.c background/collect_moved.c background/scrub.c
+	requests/changed_pages.c requests/close.c requests/install.c requests/list.c requests/pins.c
+	requests/read.c requests/seal.c requests/space.c requests/write.c
 	LIBS dc_base dc_wire dc_receipt dc_store dc_session dc_topology)

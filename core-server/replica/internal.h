@@ -222,6 +222,9 @@ static inline struct origin origin_of(const struct msg *m)
 }
 
 /* --- replica.c --- */
+void replica_change_done(struct change *c, bool of_block); /* it has left the lists of its file */
+
+/* --- admit.c --- */
 bool replica_fenced(const struct replica *r);
 /* Fills in addresses and sends. A reply that cannot be sent is dropped: the request will be repeated. */
 void replica_reply(struct replica *r, struct origin to, struct msg *m);
@@ -237,6 +240,8 @@ nsec_t replica_walk_end(const struct replica *r);
 bool replica_is_past(const struct replica *r, nsec_t end);
 /* Counts a refusal; returns the status. */
 enum status replica_refuse(struct replica *r, enum status s);
+void replica_count_malformed(struct replica *r);
+void replica_fail_disk(struct replica *r); /* nothing is accepted any more */
 /* A result of the store as a verdict. */
 enum status replica_disk_status(struct replica *r, int result);
 enum status replica_read_status(struct replica *r, int result);
@@ -245,6 +250,9 @@ enum status replica_read_status(struct replica *r, int result);
 struct file_state *file_get(struct replica *r, file_id_t file); /* NULL: limit reached */
 void file_put_idle(struct replica *r, struct file_state *f); /* evicts past the limit */
 void file_free(struct replica *r, struct file_state *f);
+void files_free(struct replica *r);    /* all, with their changes */
+void file_hold(struct file_state *f);  /* it stays in memory until file_release() */
+void file_release(struct file_state *f);
 bool file_complete(const struct replica *r, const struct file_state *f);
 bool file_placement_is_old(const struct file_state *f, uint64_t map); /* the record has a later one */
 /* Accepts a request by the placement it names (`map`, a placement_id()), or refuses it: WRONG_MAP, BUSY. If
@@ -255,8 +263,13 @@ bool file_doubted(const struct replica *r, file_id_t file);
 void file_check(const struct file_state *f); /* invariants */
 /* Makes the accepted record durable: from now on it exists. */
 struct change *file_submit_record(struct replica *r, struct file_state *f);
-/* Raises the seal in memory, where it counts at once. */
-void file_raise_seal(struct file_state *f, uint64_t epoch);
+/* A seal was asked for. It is raised in memory, where it counts at once. */
+void file_seal(const struct replica *r, struct file_state *f, uint64_t map, uint64_t epoch);
+void file_seal_stored(struct file_state *f, uint64_t epoch); /* a change of that epoch is durable */
+void file_close(struct file_state *f, const struct msg_close *q, unsigned n); /* with its n exceptions */
+void file_meet_install(struct file_state *f); /* it may have blocks now that lie elsewhere */
+void file_set_tidy(struct file_state *f);     /* it has none of those */
+void file_deleted(struct file_state *f, bool may_return); /* durably; one that may return starts afresh */
 /* A write or an install arrived in that epoch. */
 void file_meet_epoch(struct file_state *f, uint64_t epoch);
 /* Creates the file record, if there is none: it must exist before blocks do. */

@@ -3,8 +3,6 @@
 
 #include "common/wire/inventory.h"
 
-#define WALK_MAX (30 * NSEC_MSEC)
-
 struct replica *replica_new(struct env *env, struct store *store, const struct replica_config *c)
 {
 	struct replica *r = mem_new(sizeof(*r));
@@ -21,19 +19,8 @@ struct replica *replica_new(struct env *env, struct store *store, const struct r
 	return r;
 }
 
-static void free_changes(struct change *list)
-{
-	struct change *c, *next;
-
-	DL_FOREACH_SAFE(list, c, next)
-		mem_free(c);
-}
-
 void replica_free(struct replica *r)
 {
-	struct file_state *f, *next_f;
-	struct block_state *b, *next_b;
-
 	if (r == NULL)
 		return;
 	collect_stop(r);
@@ -41,17 +28,7 @@ void replica_free(struct replica *r)
 	pins_stop(r);
 	replica_reads_free(r);
 	space_free(r);
-	HASH_ITER(hh, r->files, f, next_f) {
-		HASH_ITER(hh, f->blocks, b, next_b) {
-			free_changes(b->changes);
-			HASH_DELETE(hh, f->blocks, b);
-			mem_free(b);
-		}
-		free_changes(f->changes);
-		free_changes(f->asides);
-		f->busy = 0;
-		file_free(r, f);
-	}
+	files_free(r);
 	mem_free(r);
 }
 
@@ -86,118 +63,63 @@ enum starved replica_starved(const struct replica *r)
 	return store_starved(r->store) ? STARVED_NOW : STARVED_NOT;
 }
 
-bool replica_fenced(const struct replica *r)
-{
-	return r->env->now(r->env) >= r->valid_until;
-}
-
 bool replica_disk_failed(const struct replica *r)
 {
 	return r->disk_failed;
 }
 
-void replica_reply(struct replica *r, struct origin to, struct msg *m)
+static void finish(struct change *c)
 {
-	m->src = r->config.server;
-	m->dst = to.peer;
-	m->via = to.via;
-	m->id = to.id;
-	if (r->env->send(r->env, m) != 0)
-		TRACE("reply.lost type peer id", m->type, to.peer, to.id, 0);
-}
+	struct replica *r = c->r;
+	int result = c->req.result;
 
-enum status replica_refuse(struct replica *r, enum status s)
-{
-	r->stats.refused++;
-	if (s == STATUS_INVALID)
-		r->stats.malformed++;
-	return s;
-}
-
-enum status replica_disk_status(struct replica *r, int result)
-{
-	switch (result) {
-	case 0:
-		return STATUS_OK;
-	case -ENOSPC:
-		return STATUS_NO_SPACE;
-	case ERR_CORRUPT:
-		return STATUS_BAD_PAGE;
-	case -ECANCELED: /* a change of the block before this one failed */
-		return STATUS_GAP;
-	case -EINVAL: /* the block is known with another size, for example */
-		return STATUS_INVALID;
-	case -ESTALE: /* there is no such page to mend */
-		return STATUS_MOVED;
-	case -ENODATA: /* ... or for that epoch */
-		return STATUS_NOT_FOUND;
-	case -ENOMEM: /* of the buffer budget */
-		return STATUS_BUSY;
-	default:
-		r->disk_failed = true;
-		return STATUS_DISK;
+	switch (c->kind) {
+	case CHANGE_WRITE:
+	case CHANGE_INSTALL:
+		replica_write_done(c);
+		break;
+	case CHANGE_KEEP:
+		/* Without this record the file record behind it would lower the block's `closed`: better no
+		 * server than that. */
+		if (result != 0)
+			replica_fail_disk(r);
+		break;
+	case CHANGE_RECORD:
+		if (result == 0)
+			file_seal_stored(c->file, c->epoch);
+		if (c->close)
+			replica_close_done(c);
+		break;
+	case CHANGE_DELETE:
+		collect_deleted(c);
+		break;
+	case CHANGE_DROP:
+		c->r->stats.blocks_dropped += result == 0;
+		break;
+	case CHANGE_MEND:
+		replica_mend_done(c);
+		break;
+	case CHANGE_PINS:
+	case CHANGE_PRUNE:
+		pins_change_done(c);
+		break;
 	}
+	if (result != 0)
+		(void)replica_disk_status(r, result);
 }
 
-/* A read that found no buffer says nothing about the disk. For a change that would be a failure: later ones
- * were accepted on top of it. */
-enum status replica_read_status(struct replica *r, int result)
+void replica_change_done(struct change *c, bool of_block)
 {
-	return result == -EAGAIN ? STATUS_BUSY : replica_disk_status(r, result);
-}
+	const struct store_req *req = &c->req;
+	struct replica *r = c->r;
+	struct file_state *f = c->file;
 
-/* Trap A19: hint servers from before a restore may still grant leases. */
-static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t epoch)
-{
-	const uint64_t incarnation = r->catalog ? incarnation_of(session_id(r->catalog)) : 0;
-
-	return incarnation > 1 && incarnation_of(file) < incarnation &&
-	       epoch < incarnation_first_epoch(incarnation) && !PLANTED(REPLICA_BUG_OLD_LEASES);
-}
-
-nsec_t replica_walk_end(const struct replica *r)
-{
-	return r->env->now(r->env) + WALK_MAX;
-}
-
-bool replica_is_past(const struct replica *r, nsec_t end)
-{
-	return r->env->now(r->env) >= end;
-}
-
-bool replica_knows_stamps(const struct replica *r)
-{
-	return r->env->levels.cluster >= LEVEL_SNAPSHOTS || PLANTED(REPLICA_BUG_STAMPS_TOO_EARLY);
-}
-
-enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
-                          bool serves_fenced, struct file_state **out)
-{
-	struct file_state *f;
-	enum status s;
-
-	*out = NULL;
-	if (r->disk_failed)
-		return STATUS_DISK;
-	if (replica_fenced(r) && !serves_fenced && !PLANTED(REPLICA_BUG_WRITES_FENCED))
-		return STATUS_FENCED;
-	if (is_of_old_catalog(r, file, epoch))
-		return STATUS_FENCED;
-	f = file_get(r, file);
-	if (f == NULL)
-		return STATUS_BUSY;
-	if (f->gone)
-		return STATUS_STALE;
-	if (f->leaving)
-		return STATUS_BUSY;
-	if (file_placement_is_old(f, map))
-		return STATUS_WRONG_MAP;
-	if (epoch < f->rec.seal)
-		return STATUS_SEALED;
-	s = file_take_placement(r, f, map);
-	if (s == STATUS_OK)
-		*out = f;
-	return s;
+	finish(c);
+	doubt_change_done(c);
+	replica_seal_progress(r, f, c->kind == CHANGE_RECORD ? req->result : 0);
+	file_check(f);
+	if (of_block)
+		replica_reads_retry(r, f->file, req->block);
 }
 
 void replica_recv(struct replica *r, const struct msg *m)
@@ -216,7 +138,7 @@ void replica_recv(struct replica *r, const struct msg *m)
 	};
 
 	if ((unsigned)m->type >= MSG_TYPE_MAX || handler[m->type] == NULL) {
-		r->stats.malformed++;
+		replica_count_malformed(r);
 		return;
 	}
 	if (m->type < MSG_TYPE_space)

@@ -783,7 +783,7 @@ static bool move_overtakes(const struct repair *r)
 }
 
 /* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still
- * held in the same epoch (core-server/replica/collect_moved.c). So it is given back once nobody uses it. */
+ * held in the same epoch (collect_moved.c). So it is given back once nobody uses it. */
 static void end_repair(struct file *f)
 {
 	if (f->repair.repaired_at && f->v->now >= f->repair.repaired_at + GIVE_BACK_AFTER &&

@@ -79,7 +79,7 @@ void replica_seal_progress(struct replica *r, struct file_state *f, int result)
 		DL_DELETE(f->seal_waits, w);
 		mem_free(w);
 		f->n_seal_waits--;
-		f->busy--;
+		file_release(f);
 	}
 }
 
@@ -89,14 +89,7 @@ static void wait_for_seal(struct replica *r, struct file_state *f, const struct 
 	struct seal_wait *w;
 
 	r->stats.seals++;
-	file_raise_seal(f, q->epoch);
-	f->only_written = false;
-	if (!f->exists) {
-		f->rec.complete = file_complete(r, f);
-		f->rec.tidy = true;
-	}
-	if (f->rec.map == 0)
-		f->rec.map = q->map;
+	file_seal(r, f, q->map, q->epoch);
 	DL_FOREACH(f->seal_waits, w)
 		if (w->from.peer == m->src && w->epoch == q->epoch)
 			break;
@@ -105,7 +98,7 @@ static void wait_for_seal(struct replica *r, struct file_state *f, const struct 
 		w->epoch = q->epoch;
 		DL_APPEND(f->seal_waits, w);
 		f->n_seal_waits++;
-		f->busy++;
+		file_hold(f);
 	}
 	w->from = origin_of(m); /* of a repeat: the newest */
 	TRACE("seal file epoch seal older", f->file, q->epoch, f->rec.seal, f->older);

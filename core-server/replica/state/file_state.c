@@ -72,6 +72,32 @@ void file_free(struct replica *r, struct file_state *f)
 	mem_free(f);
 }
 
+static void free_changes(struct change *list)
+{
+	struct change *c, *next;
+
+	DL_FOREACH_SAFE(list, c, next)
+		mem_free(c);
+}
+
+void files_free(struct replica *r)
+{
+	struct file_state *f, *next_f;
+	struct block_state *b, *next_b;
+
+	HASH_ITER(hh, r->files, f, next_f) {
+		HASH_ITER(hh, f->blocks, b, next_b) {
+			free_changes(b->changes);
+			HASH_DELETE(hh, f->blocks, b);
+			mem_free(b);
+		}
+		free_changes(f->changes);
+		free_changes(f->asides);
+		f->busy = 0;
+		file_free(r, f);
+	}
+}
+
 /* Drops idle states past the limit, but not the one in use. */
 void file_put_idle(struct replica *r, struct file_state *used)
 {
@@ -159,7 +185,7 @@ struct change *file_submit_record(struct replica *r, struct file_state *f)
 }
 
 /* No change is accepted in an epoch above the seal, so when the seal rises all changes under way are older. */
-void file_raise_seal(struct file_state *f, uint64_t epoch)
+static void file_raise_seal(struct file_state *f, uint64_t epoch)
 {
 	if (epoch <= f->rec.seal)
 		return;
@@ -184,6 +210,68 @@ void file_ensure_record(struct replica *r, struct file_state *f, uint64_t map, u
 	f->rec.map = map;
 	file_meet_epoch(f, epoch);
 	(void)file_submit_record(r, f);
+}
+
+void file_hold(struct file_state *f)
+{
+	f->busy++;
+}
+
+void file_release(struct file_state *f)
+{
+	f->busy--;
+}
+
+void file_seal_stored(struct file_state *f, uint64_t epoch)
+{
+	f->seal_durable = MAX(f->seal_durable, epoch);
+}
+
+void file_seal(const struct replica *r, struct file_state *f, uint64_t map, uint64_t epoch)
+{
+	file_raise_seal(f, epoch);
+	f->only_written = false;
+	if (!f->exists) {
+		f->rec.complete = file_complete(r, f);
+		f->rec.tidy = true;
+	}
+	if (f->rec.map == 0)
+		f->rec.map = map;
+}
+
+void file_meet_install(struct file_state *f)
+{
+	f->rec.tidy = false;
+	f->installs++;
+}
+
+void file_close(struct file_state *f, const struct msg_close *q, unsigned n)
+{
+	mem_free(f->rec.exception);
+	f->rec.exception = n == 0 ? NULL : mem_new_array(n, sizeof(*f->rec.exception));
+	for (unsigned i = 0; i < n; i++)
+		f->rec.exception[i] = get_u64le(q->exceptions.p + 8 * i);
+	f->rec.exceptions = n;
+	f->rec.closed = q->epoch;
+	if (q->complete != 0) {
+		f->rec.complete = true;
+		f->rec.damaged = false;
+	}
+}
+
+void file_set_tidy(struct file_state *f)
+{
+	f->rec.tidy = true;
+}
+
+void file_deleted(struct file_state *f, bool may_return)
+{
+	f->exists = false;
+	if (!may_return)
+		return;
+	mem_free(f->rec.exception);
+	f->rec = (struct store_file){0};
+	f->seal_durable = 0;
 }
 
 bool block_may_lag(const struct file_state *f, uint64_t block, struct version version, uint64_t epoch)

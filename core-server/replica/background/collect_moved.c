@@ -81,7 +81,7 @@ void tidy_add(struct replica *r, const uint8_t *a, uint64_t map, uint64_t seal)
 static void end_file(struct replica *r)
 {
 	if (r->tidy.file)
-		r->tidy.file->busy--;
+		file_release(r->tidy.file);
 	r->tidy.file = NULL;
 	if (++r->tidy.at < r->tidy.n)
 		return;
@@ -170,7 +170,7 @@ static bool begin(struct replica *r, struct tidy *t)
 	t->map = t->place;
 	t->began = true;
 	t->more = installing(f);
-	f->busy++;
+	file_hold(f);
 	r->tidy.file = f;
 	r->tidy.installs = f->installs;
 	return true;
@@ -217,7 +217,7 @@ static void finish(struct replica *r, const struct tidy *t)
 
 	if (t->more || f->installs != r->tidy.installs)
 		return;
-	f->rec.tidy = true;
+	file_set_tidy(f);
 	(void)file_submit_record(r, f);
 }
 

@@ -41,46 +41,6 @@ static void unlink_change(struct change *c)
 	c->block = NULL;
 }
 
-static void finish(struct change *c)
-{
-	struct replica *r = c->r;
-	int result = c->req.result;
-
-	switch (c->kind) {
-	case CHANGE_WRITE:
-	case CHANGE_INSTALL:
-		replica_write_done(c);
-		break;
-	case CHANGE_KEEP:
-		/* Without this record the file record behind it would lower the block's `closed`: better no
-		 * server than that. */
-		if (result != 0)
-			r->disk_failed = true;
-		break;
-	case CHANGE_RECORD:
-		if (result == 0)
-			c->file->seal_durable = MAX(c->file->seal_durable, c->epoch);
-		if (c->close)
-			replica_close_done(c);
-		break;
-	case CHANGE_DELETE:
-		collect_deleted(c);
-		break;
-	case CHANGE_DROP:
-		c->r->stats.blocks_dropped += result == 0;
-		break;
-	case CHANGE_MEND:
-		replica_mend_done(c);
-		break;
-	case CHANGE_PINS:
-	case CHANGE_PRUNE:
-		pins_change_done(c);
-		break;
-	}
-	if (result != 0)
-		(void)replica_disk_status(r, result);
-}
-
 static void on_durable(struct store_req *req)
 {
 	struct change *c = container_of(req, struct change, req);
@@ -90,12 +50,7 @@ static void on_durable(struct store_req *req)
 
 	TRACE("durable file block kind result", f->file, req->block, c->kind, -req->result);
 	unlink_change(c);
-	finish(c);
-	doubt_change_done(c);
-	replica_seal_progress(r, f, c->kind == CHANGE_RECORD ? req->result : 0);
-	file_check(f);
-	if (of_block)
-		replica_reads_retry(r, f->file, req->block);
+	replica_change_done(c, of_block);
 	file_put_idle(r, NULL);
 	mem_free(c);
 }

@@ -167,7 +167,7 @@ void replica_write_done(struct change *c)
 	enum status s = replica_disk_status(r, c->req.result);
 
 	if (s == STATUS_OK) {
-		f->seal_durable = MAX(f->seal_durable, c->epoch);
+		file_seal_stored(f, c->epoch);
 		if (install && (!c->req.step || PLANTED(REPLICA_BUG_STEP_ENDS_EXCEPTION)))
 			file_end_exception(f, c->req.block);
 		if (c->epoch < f->rec.seal && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL))

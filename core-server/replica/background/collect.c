@@ -64,13 +64,8 @@ void collect_deleted(struct change *c)
 	if (c->req.result != 0)
 		return;
 	c->r->stats.files_deleted++;
-	f->exists = false;
+	file_deleted(f, leaving);
 	scrub_note_deleted(c->r, f->file);
-	if (!leaving)
-		return;
-	mem_free(f->rec.exception);
-	f->rec = (struct store_file){0};
-	f->seal_durable = 0;
 }
 
 static const struct collect_asked *was_asked(const struct replica *r, file_id_t file)

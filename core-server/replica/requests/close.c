@@ -34,8 +34,7 @@ static void keep_closed(struct replica *r, struct file_state *f, uint64_t block)
 	c->req.closed = counts;
 	c->req.seal = f->rec.seal;
 	c->req.map = f->rec.map;
-	f->rec.tidy = false; /* the block may belong here without being here yet */
-	f->installs++;
+	file_meet_install(f); /* the block may belong here without being here yet */
 	change_submit(c, block);
 }
 
@@ -48,16 +47,7 @@ static void accept_close(struct replica *r, struct file_state *f, const struct m
 	CHECK(f->rec.closed <= q->epoch);
 	for (unsigned i = 0; i < n; i++)
 		keep_closed(r, f, get_u64le(q->exceptions.p + 8 * i));
-	mem_free(f->rec.exception);
-	f->rec.exception = n == 0 ? NULL : mem_new_array(n, sizeof(*f->rec.exception));
-	for (unsigned i = 0; i < n; i++)
-		f->rec.exception[i] = get_u64le(q->exceptions.p + 8 * i);
-	f->rec.exceptions = n;
-	f->rec.closed = q->epoch;
-	if (q->complete != 0) {
-		f->rec.complete = true;
-		f->rec.damaged = false;
-	}
+	file_close(f, q, n);
 	TRACE("close.accept file epoch exceptions complete", f->file, q->epoch, n, q->complete);
 	c = file_submit_record(r, f);
 	c->close = true;

@@ -39,8 +39,7 @@ static void accept_install(struct replica *r, struct file_state *f, const struct
 
 	file_ensure_record(r, f, i->map, i->epoch);
 	file_meet_epoch(f, i->epoch);
-	f->rec.tidy = false; /* the block may belong here only by a map that is still to come */
-	f->installs++;
+	file_meet_install(f); /* the block may belong here only by a map that is still to come */
 	tidy_note_install(r, f->file);
 	c = change_new(r, f, CHANGE_INSTALL);
 	c->epoch = i->epoch;

@@ -40,7 +40,7 @@ static void answer(struct replica *r, struct origin to, file_id_t file, uint64_t
 static void pruning_free(struct replica *r, struct pruning *p)
 {
 	p->file->pruning = NULL;
-	p->file->busy--;
+	file_release(p->file);
 	DL_DELETE(r->prunings, p);
 	mem_free(p->walk.cached);
 	mem_free(p);
@@ -74,7 +74,7 @@ void pins_change_done(struct change *c)
 	if (c->kind == CHANGE_PINS) {
 		p->storing--;
 		if (result == 0)
-			c->file->seal_durable = MAX(c->file->seal_durable, c->epoch);
+			file_seal_stored(c->file, c->epoch);
 		return;
 	}
 	p->pruning--;
@@ -198,7 +198,7 @@ static enum status accept_pins(struct replica *r, struct file_state *f, const st
 	if (!p) {
 		p = f->pruning = mem_new(sizeof(*p));
 		p->file = f;
-		f->busy++;
+		file_hold(f);
 		DL_APPEND(r->prunings, p);
 	}
 	mem_free(p->walk.cached);
