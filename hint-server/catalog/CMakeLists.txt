@@ -1,19 +1,20 @@
 dc_library(dc_catalog
-	apply.c catalog_image.c catalog_image_sys.c check.c getters.c path.c prefetch.c query.c touches.c
-	records/db.c records/entry.c records/inode.c records/meta.c records/registry.c records/reply.c
+	apply.c catalog_image.c catalog_image_sys.c check.c open.c path.c prefetch.c query.c touches.c
+	records/db.c records/entry.c records/expired_leases.c records/getters.c records/ids.c records/inode.c
+	records/meta.c records/pins.c records/project.c records/quorums.c records/registry.c records/reply.c
+	records/usage.c
+	local/op_durability.c local/op_log.c
+	placement/op_accept_loss.c placement/op_balance.c placement/op_drain.c placement/op_move.c
+	placement/op_policy.c placement/op_quorums.c placement/op_reshape.c placement/op_site.c
+	placement/rebalance.c placement/refill.c
+	leases/locks.c leases/markers.c leases/op_lease.c leases/op_lock.c leases/op_turn.c
+	leases/reclaimable_locks.c leases/uses.c
 	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c
 	names/op_xattr.c names/schedules.c
-	leases/expired_leases.c leases/locks.c leases/markers.c leases/op_accept_loss.c leases/op_lease.c
-	leases/op_lock.c leases/op_turn.c leases/reclaimable_locks.c leases/uses.c
-	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_identity.c servers/op_level.c
-	servers/op_drill.c servers/op_session.c servers/op_timeline.c servers/op_token.c
-	placement/op_balance.c placement/op_drain.c placement/op_move.c placement/op_policy.c
-	placement/op_quorums.c placement/op_reshape.c placement/op_site.c placement/rebalance.c
-	placement/refill.c
-	local/op_durability.c local/op_log.c
+	snapshots/op_fence.c snapshots/op_snapshot.c snapshots/q_base.c
+	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_drill.c servers/op_identity.c
+	servers/op_level.c servers/op_restore.c servers/op_session.c servers/op_timeline.c servers/op_token.c
 	projects/op_project.c projects/op_usage.c
-	restore/op_restore.c
-	snapshots/op_fence.c snapshots/op_snapshot.c snapshots/pins.c snapshots/q_base.c
 	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
 dc_library(dc_restore
 	restore/restore.c restore/restore_cores.c restore/restore_files.c restore/restore_maps.c

@@ -2,6 +2,9 @@
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
+
+#include "common/topology/hint_list.h"
 
 /* The handler of each op, and the type of its reply. */
 struct handler {
@@ -159,8 +162,8 @@ int catalog_apply(struct catalog *c, uint64_t index, const struct msg *op,
 	rc = own ? catalog_begin(c) : c->rc;
 	if (rc < 0)
 		return rc;
-	c->index = index;
-	c->meta.applied = index;
+	meta_set_index(c, index);
+	meta_set_applied(c);
 	meta_changed(c);
 	if (op)
 		apply_op(c, op, reply);
@@ -223,5 +226,11 @@ void catalog_abort(struct catalog *c)
 	CHECK(c->batch);
 	kv_abort(c->kv);
 	c->batch = false;
-	c->rc = catalog_reload(c);
+	db_set_error(c, catalog_reload(c));
+}
+
+int catalog_apply_hints(struct catalog *c, const struct hint_list *list, struct catalog_reply *reply)
+{
+	hints_store(c, list);
+	return catalog_apply(c, list->version, NULL, reply);
 }

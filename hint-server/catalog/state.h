@@ -43,7 +43,7 @@ struct catalog {
 	struct catalog_restored restored;
 	bool refilling;        /* files of new disks still have to be marked stale */
 	bool accepts;          /* some file's loss was accepted; otherwise op_accept_loss.c need not look */
-	struct given {         /* op_delegation.c: ids not used yet, of all sessions, as in the records */
+	struct given {         /* ids.c: ids not used yet, of all sessions, as in the records */
 		session_id_t session;
 		uint64_t first, end, map;
 	} *given;

@@ -3,29 +3,9 @@
 
 #include "hint-server/catalog/state.h"
 
-/* --- op_accept_loss.c --- */
-
-int accept_read(struct catalog *c);
-void accept_ask(struct catalog *c, uint64_t ino);    /* the operator accepts the file's loss */
-bool accept_asked(struct catalog *c, uint64_t ino);  /* ... and no recovery has done it yet */
-void accept_done(struct catalog *c, const struct inode *i); /* the file was given back clean */
-
-/* --- expired_leases.c: the leases of ended sessions --- */
-
-int ending_read(struct catalog *c);
-/* The session has ended: its exclusive leases are lost from now on, whether the inodes say so yet or not. */
-void ending_add(struct catalog *c, session_id_t s);
-/* For inode_load() only: shows an inode whose holder has ended as it will be once it is updated. */
-void ending_apply(const struct catalog *c, struct inode *i);
-/* A bounded piece of work, the same on every voter; once per entry. */
-void ending_sweep(struct catalog *c);
-bool ending_has(const struct catalog *c, session_id_t s);
-
 /* --- uses.c: what others did with a file while a client was away --- */
 
 bool uses_known(const struct catalog *c); /* the level has them */
-void uses_assume(struct inode *i);        /* nothing was recorded: every grant counts as a write */
-bool uses_assumed(const struct inode *i); /* ... and that is all that the inode says */
 /* The session's server gets a lease or a lock, or announces a use. The caller stores the inode. */
 void uses_note(struct catalog *c, struct inode *i, enum file_use use);
 void uses_watch(struct catalog *c, uint64_t ino); /* a client that is away has left locks */

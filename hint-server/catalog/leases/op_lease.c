@@ -18,7 +18,6 @@
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 #include "hint-server/catalog/servers/servers.h"
 
 #include "common/wire/release.h"

@@ -17,21 +17,6 @@ bool uses_known(const struct catalog *c)
 	return catalog_level(c) >= LEVEL_USES;
 }
 
-void uses_assume(struct inode *i)
-{
-	i->wrote_by = i->used_by = i->taken_by;
-	i->wrote_index = i->used_index = i->taken_index;
-	i->wrote_other = i->used_other = i->other_index;
-	i->watched = 0;
-}
-
-bool uses_assumed(const struct inode *i)
-{
-	return !i->watched && i->wrote_by == i->taken_by && i->used_by == i->taken_by &&
-	       i->wrote_index == i->taken_index && i->used_index == i->taken_index &&
-	       i->wrote_other == i->other_index && i->used_other == i->other_index;
-}
-
 static void mark(const struct catalog *c, uint32_t *by, uint64_t *index, uint64_t *other)
 {
 	if (*by != c->session.server) {

@@ -6,7 +6,7 @@
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 #include <sys/stat.h>
 

@@ -4,9 +4,8 @@
  * recovery that it has to meet the home (trap L2). The log goes when its holder says that it is empty, or with
  * a clean release. A takeover keeps it, and strikes only the home. */
 #include "hint-server/catalog/local/local.h"
-#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 #include <sys/stat.h>
 
@@ -108,7 +107,9 @@ enum status q_durability(struct catalog *c, const struct msg *q, struct catalog_
 
 static bool count_log(void *ctx, struct kv_span key UNUSED, struct kv_span value UNUSED)
 {
-	return ++*(unsigned *)ctx < GROUP_LOGS_MAX;
+	unsigned *n = ctx;
+
+	return ++*n < GROUP_LOGS_MAX;
 }
 
 static enum status list(struct catalog *c, struct inode *i, unsigned home)

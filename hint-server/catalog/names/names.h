@@ -13,22 +13,6 @@ bool new_file_shift_ok(unsigned block_shift);
 bool symlink_ok(struct span target);
 void symlink_store(struct catalog *c, struct inode *i, struct span target);
 
-/* --- op_delegation.c: ids given to a session for files that it makes by itself --- */
-
-struct ids {
-	uint64_t first, end; /* [first, end) are left */
-	uint64_t map;        /* the map that places them, and is kept for them */
-	bool old;            /* given before a core server got its new disk */
-};
-#define IDS_RANGES_MAX 4
-
-/* The session's unused ids, ascending; returns how many ranges. */
-unsigned ids_load(struct catalog *c, session_id_t s, struct ids out[IDS_RANGES_MAX]);
-void ids_drop(struct catalog *c, session_id_t s); /* the session has ended: it will create no more files */
-void ids_age(struct catalog *c);                  /* a core server has a new disk */
-void ids_used(struct catalog *c, uint64_t last);  /* the session's ids up to that are used, or never will be */
-uint64_t ids_of_project(struct catalog *c, project_t number); /* how many all sessions have left */
-
 /* --- op_attr.c: what is taken away when a file is written --- */
 
 /* True if that mode gives the file setuid or setgid, which it does not have now. */

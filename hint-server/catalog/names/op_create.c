@@ -1,7 +1,6 @@
 /* New inodes and links. */
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/names/names.h"
-#include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
@@ -66,7 +65,7 @@ bool new_file_place(struct catalog *c, struct inode *i, const struct map *map, u
 	i->map = map->version;
 	i->block_shift = block_shift ? block_shift : BLOCK_SHIFT_DEFAULT;
 	map_count(c, i->map, 1);
-	c->meta.files++;
+	meta_add_file(c);
 	if (holder) {
 		i->epoch = 1;
 		uses_note(c, i, USE_WRITE);
@@ -115,7 +114,7 @@ static struct inode new_inode(const struct msg_op_create *op)
 static void created(struct catalog *c, struct inode *i, struct catalog_reply *reply)
 {
 	inode_store(c, i);
-	c->meta.inodes++;
+	meta_add_inode(c);
 	reply_inode(&reply->m.r_inode, i);
 	reply->m.r_inode.lease = i->holder != 0 ? LEASE_EXCLUSIVE : LEASE_NONE;
 }

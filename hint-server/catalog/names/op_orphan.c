@@ -1,6 +1,5 @@
 /* The end of files that nobody has open any more. */
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 enum status op_orphan_gone(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {

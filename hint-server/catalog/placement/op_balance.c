@@ -1,6 +1,7 @@
 /* Whether files may be moved only to spread them over all core servers of the newest map: some time after
  * that map was made, which the leader judges (quorum/jobs/moves.c), or when the operator orders it. With every
  * new map the waiting begins again. */
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
 enum catalog_balance catalog_balance(const struct catalog *c)
@@ -8,6 +9,11 @@ enum catalog_balance catalog_balance(const struct catalog *c)
 	if (c->meta.balance_off)
 		return CATALOG_BALANCE_OFF;
 	return c->meta.balance == c->meta.map ? CATALOG_BALANCE_ON : CATALOG_BALANCE_WAITS;
+}
+
+void balance_at_once(struct catalog *c, uint64_t map)
+{
+	c->meta.balance = map;
 }
 
 enum status op_balance(struct catalog *c, const struct msg *m, struct catalog_reply *reply)

@@ -5,7 +5,6 @@
  * and afterwards, and may come back. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/servers/servers.h"
 
 static bool same_weight(uint32_t now, uint32_t then)
 {
@@ -51,29 +50,6 @@ enum status map_enter(struct catalog *c, const struct server_record *s)
 	memcpy(next->server[at].machine, machine, sizeof(machine));
 	next->version++;
 	map_publish(c, next);
-	return STATUS_OK;
-}
-
-enum status op_machine(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
-{
-	const struct map_server *at = map_find_server(c->map, c->session.server);
-	const bool balances = c->meta.balance == c->meta.map;
-	struct map *next;
-
-	(void)reply;
-	if (c->session.kind != SERVER_CORE)
-		return STATUS_INVALID;
-	receipt_key_store(c, c->session.server, m->op_machine.receipt_key);
-	if (!machine_store(c, c->session.server, m->op_machine.machine))
-		return m->op_machine.machine.len == 0 && m->op_machine.receipt_key ? STATUS_OK : STATUS_INVALID;
-	if (!at)
-		return STATUS_OK;
-	next = map_copy(c->map, c->map->servers);
-	machine_load(c, at->id, next->server[at - c->map->server].machine);
-	next->version++;
-	map_publish(c, next);
-	if (balances) /* no share has changed, so spreading need not wait again */
-		c->meta.balance = c->meta.map;
 	return STATUS_OK;
 }
 

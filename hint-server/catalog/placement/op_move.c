@@ -11,9 +11,18 @@
  * another home. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
+
+static uint16_t *site_of_slot(struct inode *i, int k)
+{
+	return k == 0 ? &i->site0 : k == 1 ? &i->site1 : &i->site2;
+}
+
+static uint32_t *moves_of_slot(struct inode *i, int k)
+{
+	return k == 0 ? &i->moved0 : k == 1 ? &i->moved1 : &i->moved2;
+}
 
 static int replica_in(const uint16_t sites[REPLICAS], uint16_t site)
 {
@@ -98,8 +107,8 @@ static enum status change_home(struct catalog *c, struct inode *i, int t)
 		return STATUS_BUSY;
 	i->site0 = t == 1 ? i->site1 : i->site2;
 	i->moved0 = t == 1 ? i->moved1 : i->moved2;
-	*(t == 1 ? &i->site1 : &i->site2) = site;
-	*(t == 1 ? &i->moved1 : &i->moved2) = moved;
+	*site_of_slot(i, t == 1 ? 1 : 2) = site;
+	*moves_of_slot(i, t == 1 ? 1 : 2) = moved;
 	inode_store(c, i);
 	return STATUS_OK;
 }
@@ -170,9 +179,9 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 		stays(i, sites, op);
 		return;
 	}
-	*(k == 0 ? &i->site0 : k == 1 ? &i->site1 : &i->site2) = op->move_to;
+	*site_of_slot(i, k) = op->move_to;
 	if (t < 0) {
-		*(k == 0 ? &i->moved0 : k == 1 ? &i->moved1 : &i->moved2) = last + 1;
+		*moves_of_slot(i, k) = last + 1;
 		i->flags &= (uint16_t)~(INO_REFILL_0 << k); /* the flag was about a disk that it has left */
 	}
 	inode_set_map(c, i, map->version);

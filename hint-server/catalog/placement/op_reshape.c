@@ -9,7 +9,6 @@
  * and the holder sends an ordinary one. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 

@@ -3,6 +3,17 @@
 
 #include "hint-server/catalog/state.h"
 
+/* --- op_accept_loss.c --- */
+
+int accept_read(struct catalog *c);
+void accept_ask(struct catalog *c, uint64_t ino);    /* the operator accepts the file's loss */
+bool accept_asked(struct catalog *c, uint64_t ino);  /* ... and no recovery has done it yet */
+void accept_done(struct catalog *c, const struct inode *i); /* the file was given back clean */
+
+/* --- op_balance.c --- */
+
+void balance_at_once(struct catalog *c, uint64_t map); /* moves by that version need not wait */
+
 /* --- op_drain.c --- */
 
 /* Puts the server into the map: a new version, unless it is there with the same data, or is drained.
@@ -10,8 +21,6 @@
 enum status map_enter(struct catalog *c, const struct server_record *s);
 
 /* --- rebalance.c --- */
-
-#define INODE_SITES(i) ((const uint16_t[REPLICAS]){(i)->site0, (i)->site1, (i)->site2})
 
 void inode_set_map(struct catalog *c, struct inode *i, uint64_t version); /* op_move.c */
 /* For a release with SITE_FITTED. The caller stores the inode (op_reshape.c). */
@@ -24,8 +33,6 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 
 /* --- op_quorums.c, op_policy.c --- */
 
-slot_sets_t quorums_load(struct catalog *c, const struct inode *i); /* 0: the usual list */
-void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list); /* the caller stores the inode */
 /* The sets of slots that are up to date in some block, by the stale map. */
 slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const struct map *map);
 void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
@@ -38,6 +45,7 @@ void policy_map_changed(struct catalog *c, const struct map *before);
 
 int refill_read(struct catalog *c);
 void refill_add(struct catalog *c, server_id_t server);
+void refill_forget(struct catalog *c); /* the caller has deleted its records */
 void refill_sweep(struct catalog *c);
 /* Moves the flags for new disks into the stale map, as far as it has room: nobody holds the file. */
 void refill_apply(struct catalog *c, struct inode *i);

@@ -12,7 +12,6 @@
  * that its project may not use any more. Its own map allows its sites, so only files with old maps can be. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -306,7 +305,7 @@ static bool inherits(const struct catalog *c, const struct map *by, const struct
 }
 
 /* A core server may delete what it has of a file that is complete elsewhere: everything, if no replica of the
- * file belongs there, or single blocks (core-server/replica/collect_moved.c). It must not while somebody
+ * file belongs there, or single blocks (collect_moved.c). It must not while somebody
  * creates a replica there. That happens in an epoch in which the file is sealed there, and ends with the lease
  * of that epoch. Where the newest map has the file, blocks from an earlier epoch are kept for the next holder
  * to go on with.

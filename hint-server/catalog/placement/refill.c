@@ -9,10 +9,8 @@
  *
  * With fewer than three sites that could leave a block without a replica that counts. So the stale map of such
  * a file names the server itself. */
-#include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -33,16 +31,16 @@ int refill_read(struct catalog *c)
 	return c->rc;
 }
 
+void refill_forget(struct catalog *c)
+{
+	c->refilling = false;
+}
+
 void refill_add(struct catalog *c, server_id_t server)
 {
 	write_cursor(c, server, 0);
 	ids_age(c);
 	c->refilling = true;
-}
-
-bool catalog_refilling(const struct catalog *c)
-{
-	return c->refilling;
 }
 
 static bool names_servers(const struct catalog *c, const struct inode *i)

@@ -9,13 +9,13 @@
  * A change of its sites makes a new map. So everybody who places a file by one version of the map agrees on the
  * sites, and files leave other sites as they leave a drained server (rebalance.c). */
 #include "hint-server/catalog/certs.h"
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 
 #define HEAD_BYTES 16
-#define PROJECT_BYTES (41 + PROJECT_NAME_BYTES)
 
 /* --- records --- */
 
@@ -53,88 +53,6 @@ struct catalog_projects catalog_projects(const struct catalog *c)
 	return c->projects;
 }
 
-static bool take_networks(struct span bytes, struct catalog_project *p)
-{
-	p->networks = bytes.len / EXPORT_PREFIX_BYTES;
-	if (bytes.len % EXPORT_PREFIX_BYTES != 0 || p->networks > PROJECT_NETWORKS_MAX)
-		return false;
-	for (unsigned i = 0; i < p->networks; i++)
-		if (!prefix_decode(bytes.p + i * EXPORT_PREFIX_BYTES, &p->network[i]))
-			return false;
-	return true;
-}
-
-bool catalog_project(struct catalog *c, project_t number, struct catalog_project *out)
-{
-	const struct key k = key1('W', number);
-	const uint8_t *p;
-	struct kv_span v;
-
-	if (!number || !db_get(c, &k, &v))
-		return false;
-	p = v.p;
-	if (v.len < PROJECT_BYTES || p[PROJECT_BYTES - 1] != '\0' ||
-	    !take_networks((struct span){p + PROJECT_BYTES, (uint32_t)v.len - PROJECT_BYTES}, out)) {
-		db_corrupt(c);
-		return false;
-	}
-	out->number = number;
-	out->removing = p[0];
-	out->nonce = get_u64le(p + 1);
-	out->quota_pages = get_u64le(p + 9);
-	out->files_max = get_u64le(p + 17);
-	out->iops = get_u64le(p + 25);
-	out->rate = get_u64le(p + 33);
-	memcpy(out->name, p + 41, PROJECT_NAME_BYTES);
-	return true;
-}
-
-static void store(struct catalog *c, const struct catalog_project *p)
-{
-	const struct key k = key1('W', p->number);
-	uint8_t bytes[PROJECT_BYTES + PROJECT_NETWORKS_MAX * EXPORT_PREFIX_BYTES] = {p->removing};
-
-	put_u64le(bytes + 1, p->nonce);
-	put_u64le(bytes + 9, p->quota_pages);
-	put_u64le(bytes + 17, p->files_max);
-	put_u64le(bytes + 25, p->iops);
-	put_u64le(bytes + 33, p->rate);
-	memcpy(bytes + 41, p->name, strlen(p->name));
-	for (unsigned i = 0; i < p->networks; i++)
-		prefix_encode(&p->network[i], bytes + PROJECT_BYTES + i * EXPORT_PREFIX_BYTES);
-	db_put(c, &k, bytes, PROJECT_BYTES + p->networks * EXPORT_PREFIX_BYTES);
-}
-
-bool catalog_project_called(struct catalog *c, struct span name, struct catalog_project *out)
-{
-	struct entry e;
-
-	return project_name_ok(name) && entry_find(c, FILE_ROOT, name, &e) &&
-	       catalog_project(c, file_project(e.ino), out);
-}
-
-bool catalog_project_next(struct catalog *c, project_t after, struct catalog_project *out)
-{
-	uint64_t number;
-
-	return db_next(c, 'W', after, &number) && catalog_project(c, (project_t)number, out);
-}
-
-bool catalog_project_lives(struct catalog *c, project_t number)
-{
-	struct catalog_project p;
-
-	return !number || (catalog_project(c, number, &p) && !p.removing);
-}
-
-bool project_admits(struct catalog *c, const struct msg_op_session *op)
-{
-	struct catalog_project p;
-
-	return !op->project || (op->kind == SERVER_ACCESS && catalog_project_called(c, op->project_name, &p) &&
-	                        p.number == op->project && !p.removing);
-}
-
 /* --- what may be done --- */
 
 static project_t has_network(struct catalog *c, const struct catalog_project *wish)
@@ -161,7 +79,7 @@ static enum status take_settings(struct catalog *c, const struct msg_op_project 
 		return STATUS_NO_SPACE;
 	if (!(op->given & SETTING_NFS))
 		return STATUS_OK;
-	if (!take_networks(op->nfs, p))
+	if (!project_take_networks(op->nfs, p))
 		return STATUS_INVALID;
 	*other = has_network(c, p);
 	return *other ? STATUS_BUSY : STATUS_OK;
@@ -202,20 +120,6 @@ enum status catalog_can_project(struct catalog *c, const struct msg_op_project *
 	return judge(c, op, &p, other);
 }
 
-project_t catalog_project_needs(struct catalog *c, server_id_t server, uint16_t site)
-{
-	const struct map *m = c->map;
-	uint64_t left = 0;
-
-	for (const struct map_server *s = m->server; s < m->server + m->servers; s++)
-		if (s->id != server && s->site != site)
-			left |= (uint64_t)1 << (s->site - 1);
-	for (unsigned i = 0; i < m->rules && !PLANTED(CATALOG_BUG_DRAINS_LAST_SITE); i++)
-		if (!(m->rule[i].sites & left) && catalog_project_lives(c, m->rule[i].project))
-			return m->rule[i].project;
-	return 0;
-}
-
 /* --- doing it --- */
 
 /* The rules of removed projects go now, since that is not worth a map of its own. */
@@ -238,7 +142,7 @@ static void set_sites(struct catalog *c, project_t number, uint64_t sites)
 	next->version++;
 	map_publish(c, next);
 	if (balances) /* no share has changed, so spreading need not wait again */
-		c->meta.balance = c->meta.map;
+		balance_at_once(c, c->meta.map);
 }
 
 static void make_root(struct catalog *c, const struct msg_op_project *op, project_t number)
@@ -261,7 +165,7 @@ static void make_root(struct catalog *c, const struct msg_op_project *op, projec
 	entry_add(c, &top, op->name, &root);
 	inode_store(c, &top);
 	inode_store(c, &root);
-	c->meta.inodes++;
+	meta_add_inode(c);
 }
 
 void project_make_again(struct catalog *c, project_t number, struct span name, uint64_t now)
@@ -270,7 +174,7 @@ void project_make_again(struct catalog *c, project_t number, struct span name, u
 
 	memcpy(p.name, name.p, name.len);
 	make_root(c, &(struct msg_op_project){.name = name, .now = now}, number);
-	store(c, &p);
+	project_store(c, &p);
 	c->projects.last = MAX(c->projects.last, (uint32_t)number);
 	c->projects.count++;
 	head_store(c);
@@ -292,7 +196,7 @@ static void shut_out_members(struct catalog *c, struct catalog_project *p)
 	c->projects.removing++;
 	p->networks = 0;
 	p->removing = true;
-	store(c, p);
+	project_store(c, p);
 }
 
 /* Files that are still open somewhere go when they are closed, and the record of the usage with the last. */
@@ -333,7 +237,7 @@ enum status op_project(struct catalog *c, const struct msg *m, struct catalog_re
 	}
 	if (op->what == PROJECT_CREATE || op->what == PROJECT_SET) {
 		c->projects.exports += (op->given & SETTING_NFS) != 0;
-		store(c, &p);
+		project_store(c, &p);
 		if (op->given & SETTING_SITES)
 			set_sites(c, p.number, op->sites);
 	} else {

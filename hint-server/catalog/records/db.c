@@ -42,6 +42,11 @@ static void keep_error(struct catalog *c, int rc)
 		c->rc = rc;
 }
 
+void db_set_error(struct catalog *c, int rc)
+{
+	c->rc = rc;
+}
+
 void db_corrupt(struct catalog *c)
 {
 	keep_error(c, ERR_CORRUPT);

@@ -1,6 +1,7 @@
 /* Reading and writing records, and making replies of them. */
 #pragma once
 
+#include "common/wire/snapshot.h"
 #include "hint-server/catalog/state.h"
 
 /* --- db.c: keys and raw access --- */
@@ -23,10 +24,22 @@ bool db_next2(struct catalog *c, char letter, uint64_t a, uint64_t after, uint64
 uint8_t *catalog_scratch(struct catalog *c, size_t bytes);
 /* Stored data cannot be what was written: catalog.rc becomes ERR_CORRUPT. */
 void db_corrupt(struct catalog *c);
+void db_set_error(struct catalog *c, int rc); /* replaces an earlier one; 0: none */
 
 /* --- meta.c --- */
 
+bool meta_exists(struct catalog *c);
+int meta_format(struct catalog *c, const struct catalog_seed *seed); /* with the first map and the root */
+int records_read(struct catalog *c); /* all that this folder keeps in memory */
 void meta_changed(struct catalog *c);
+void meta_set_index(struct catalog *c, uint64_t index); /* of the entry being applied */
+/* With the next six the caller sees to meta_changed(). */
+void meta_set_applied(struct catalog *c); /* that entry */
+void meta_set_level(struct catalog *c, unsigned level);
+void meta_add_inode(struct catalog *c);
+void meta_add_file(struct catalog *c);               /* a regular one, which is an inode, too */
+void meta_skip_files(struct catalog *c, uint64_t n); /* a session has their ids */
+void meta_restart_ids(struct catalog *c);            /* in a new incarnation */
 file_id_t meta_last_file(const struct meta *m);
 file_id_t meta_new_file(struct catalog *c, project_t project);
 session_id_t meta_new_session(struct catalog *c);
@@ -49,6 +62,8 @@ void inode_unmark_orphan(struct catalog *c, const struct inode *i); /* it gets a
 /* One link less; at zero it becomes an orphan. A directory loses all. */
 void inode_drop_link(struct catalog *c, struct inode *i, uint64_t now);
 void inode_set_stale(struct catalog *c, struct inode *i, const struct stale_map *s);
+void inode_set_damaged(struct catalog *c, struct inode *i, bool damaged); /* the caller stores the inode */
+#define INODE_SITES(i) ((const uint16_t[REPLICAS]){(i)->site0, (i)->site1, (i)->site2})
 static inline bool inode_is(const struct inode *i, uint32_t type)
 {
 	return (i->mode & 0170000u) == type;
@@ -100,6 +115,83 @@ void map_publish(struct catalog *c, struct map *next);
 const struct map *map_cached(struct catalog *c, uint64_t version);
 void map_cache_drop(struct catalog *c); /* after an import, when versions may mean other maps */
 int map_read(struct catalog *c);
+
+/* --- expired_leases.c: the leases of ended sessions --- */
+
+int ending_read(struct catalog *c);
+/* The session has ended: its exclusive leases are lost from now on, whether the inodes say so yet or not. */
+void ending_add(struct catalog *c, session_id_t s);
+/* For inode_load() only: shows an inode whose holder has ended as it will be once it is updated. */
+void ending_apply(const struct catalog *c, struct inode *i);
+/* A bounded piece of work, the same on every voter; once per entry. */
+void ending_sweep(struct catalog *c);
+bool ending_has(const struct catalog *c, session_id_t s);
+
+/* --- pins.c. The caller stores `i`. Its origins are loaded and stored here, so keep no copy of one. --- */
+
+/* `taken` may be NULL. */
+bool base_load(struct catalog *c, const struct inode *i, struct base *out, uint64_t *taken);
+/* Makes `i` a snapshot or a clone (SHARING_SNAPSHOT, SHARING_CLONE), and pins all layers. Their origins must
+ * exist. A pin that is new takes its size and limit from `b`. */
+void base_give(struct catalog *c, struct inode *i, enum sharing kind, const struct base *b, uint64_t taken);
+void base_set_limit(struct catalog *c, const struct inode *i, uint64_t limit); /* of a clone; it never rises */
+/* What it shows may have changed. Exports know it by the time of its making, so that moves. */
+void base_renew(struct catalog *c, const struct inode *i);
+void base_remove(struct catalog *c, struct inode *i); /* if it has one; with its pins */
+
+bool inode_pinned(struct catalog *c, const struct inode *i);
+bool inode_in_use(struct catalog *c, const struct inode *i); /* as in struct catalog_inode */
+bool pin_find(struct catalog *c, uint64_t origin, uint64_t after, struct pin *out); /* the next above `after` */
+unsigned pins_count(struct catalog *c, uint64_t origin);
+unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted); /* which still pin */
+void pins_follow(struct catalog *c, struct inode *i, bool exists); /* index 'w', for inode_store() */
+void pins_due(struct catalog *c, struct inode *i); /* if it has any: some core server may lack their list */
+void pins_keep(struct catalog *c, struct inode *i); /* an orphan that nobody has open stays for its pins */
+
+/* Fills in PINNING_FIELDS. `out` has room for PINNING_BYTES_MAX. */
+#define PINNING_BYTES_MAX (PINS_MAX * PIN_BYTES + LAYERS_MAX * LAYER_BYTES)
+void pins_tell(struct catalog *c, const struct inode *i, struct msg_r_lease *r, uint8_t *out);
+void pins_released(struct catalog *c, struct inode *i, const struct msg_op_release *op); /* after all else */
+void pins_lose(struct catalog *c, const struct inode *i); /* its loss is accepted (trap S14) */
+
+/* --- quorums.c --- */
+
+slot_sets_t quorums_load(struct catalog *c, const struct inode *i); /* 0: the usual list */
+void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list); /* the caller stores the inode */
+
+/* --- ids.c: ids given to a session for files that it makes by itself --- */
+
+struct ids {
+	uint64_t first, end; /* [first, end) are left */
+	uint64_t map;        /* the map that places them, and is kept for them */
+	bool old;            /* given before a core server got its new disk */
+};
+#define IDS_RANGES_MAX 4
+
+/* The session's unused ids, ascending; returns how many ranges. */
+unsigned ids_load(struct catalog *c, session_id_t s, struct ids out[IDS_RANGES_MAX]);
+void ids_store(struct catalog *c, session_id_t s, const struct ids *ids, unsigned n);
+void ids_drop(struct catalog *c, session_id_t s); /* the session has ended: it will create no more files */
+void ids_age(struct catalog *c);                  /* a core server has a new disk */
+void ids_used(struct catalog *c, uint64_t last);  /* the session's ids up to that are used, or never will be */
+uint64_t ids_of_project(struct catalog *c, project_t number); /* how many all sessions have left */
+
+/* --- project.c --- */
+
+void project_store(struct catalog *c, const struct catalog_project *p);
+bool project_take_networks(struct span bytes, struct catalog_project *p); /* false: they are not valid */
+bool project_admits(struct catalog *c, const struct msg_op_session *op);
+
+/* --- usage.c --- */
+
+void usage_add(struct project_usage *u, const struct inode *i, int sign);
+/* Before an inode of a project is stored, or with next NULL removed. */
+void usage_follow(struct catalog *c, uint64_t ino, const struct inode *next);
+void usage_set_uncounted(struct catalog *c, uint64_t ino, bool uncounted); /* record Y 0 ino */
+/* It may have so many more, if it may go `beyond` its quota by some. */
+bool quota_takes_files(struct catalog *c, project_t number, unsigned n, unsigned beyond);
+bool quota_takes_file(struct catalog *c, project_t number);
+uint64_t quota_ids(struct catalog *c, project_t number, uint64_t want); /* how many may be given */
 
 /* --- reply.c --- */
 

@@ -1,12 +1,8 @@
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/local/local.h"
-#include "hint-server/catalog/placement/placement.h"
-#include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
-#include "hint-server/catalog/restore/restored.h"
 
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 #include <sys/stat.h>
 
@@ -35,6 +31,23 @@ static void take_sharing(struct inode *r, struct cursor *c)
 
 	c = c->left > 0 ? c : &none;
 	INODE_SHARING(RECORD_TAKE)
+}
+
+/* Nothing was recorded: every grant counts as a write. */
+static void uses_assume(struct inode *i)
+{
+	i->wrote_by = i->used_by = i->taken_by;
+	i->wrote_index = i->used_index = i->taken_index;
+	i->wrote_other = i->used_other = i->other_index;
+	i->watched = 0;
+}
+
+/* ... and that is all that the inode says. */
+static bool uses_assumed(const struct inode *i)
+{
+	return !i->watched && i->wrote_by == i->taken_by && i->used_by == i->taken_by &&
+	       i->wrote_index == i->taken_index && i->used_index == i->taken_index &&
+	       i->wrote_other == i->other_index && i->used_other == i->other_index;
 }
 
 bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
@@ -209,6 +222,17 @@ void inode_set_stale(struct catalog *c, struct inode *i, const struct stale_map 
 	stale_encode(s, bytes);
 	db_put(c, &k, bytes, len);
 	i->flags |= INO_STALE;
+}
+
+void inode_set_damaged(struct catalog *c, struct inode *i, bool damaged)
+{
+	const struct key k = key1('D', i->ino);
+
+	if (damaged)
+		db_mark(c, &k);
+	else if (i->flags & INO_DAMAGED)
+		db_del(c, &k);
+	i->flags = (uint16_t)(damaged ? i->flags | INO_DAMAGED : i->flags & ~INO_DAMAGED);
 }
 
 static void remove_xattrs(struct catalog *c, uint64_t ino)

@@ -1,14 +1,8 @@
 /* Identity, counters and the applied index: one record, written once per batch. */
-#include "hint-server/catalog/leases/leases.h"
-#include "hint-server/catalog/local/local.h"
-#include "hint-server/catalog/placement/placement.h"
-#include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/restore/restored.h"
-#include "hint-server/catalog/servers/servers.h"
 
 #include "common/base/mem.h"
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 #include <sys/stat.h>
 
@@ -26,6 +20,51 @@ static struct key meta_key(void)
 void meta_changed(struct catalog *c)
 {
 	c->meta_dirty = true;
+}
+
+unsigned catalog_level(const struct catalog *c)
+{
+	return c->meta.format - FORMAT_VERSION + WIRE_LEVEL_OLDEST;
+}
+
+static uint32_t level_format(unsigned level)
+{
+	return level - WIRE_LEVEL_OLDEST + FORMAT_VERSION;
+}
+
+void meta_set_level(struct catalog *c, unsigned level)
+{
+	c->meta.format = level_format(level);
+}
+
+void meta_set_index(struct catalog *c, uint64_t index)
+{
+	c->index = index;
+}
+
+void meta_set_applied(struct catalog *c)
+{
+	c->meta.applied = c->index;
+}
+
+void meta_add_inode(struct catalog *c)
+{
+	c->meta.inodes++;
+}
+
+void meta_add_file(struct catalog *c)
+{
+	c->meta.files++;
+}
+
+void meta_skip_files(struct catalog *c, uint64_t n)
+{
+	c->meta.next_file += n;
+}
+
+void meta_restart_ids(struct catalog *c)
+{
+	c->meta.next_file = c->meta.next_session = 1;
 }
 
 int meta_flush(struct catalog *c)
@@ -105,7 +144,7 @@ static void format_root(struct catalog *c)
 	inode_store(c, &root);
 }
 
-static int format_fill(struct catalog *c, const struct catalog_seed *seed)
+int meta_format(struct catalog *c, const struct catalog_seed *seed)
 {
 	struct map *map = map_new(0);
 
@@ -128,91 +167,7 @@ static int format_fill(struct catalog *c, const struct catalog_seed *seed)
 	};
 	map_publish(c, map);
 	format_root(c);
-	if (catalog_level(c) >= LEVEL_QUORUMS)
-		policy_begin(c);
-	meta_changed(c);
-	return meta_flush(c);
-}
-
-int catalog_format(struct kv *kv, const struct catalog_seed *seed)
-{
-	struct catalog c = {.kv = kv};
-	struct key k = meta_key();
-	struct kv_span v;
-	int rc;
-
-	if (db_get(&c, &k, &v))
-		return -EEXIST;
-	rc = kv_begin(kv);
-	if (rc < 0)
-		return rc;
-	rc = format_fill(&c, seed);
-	map_free(c.map);
-	mem_free(c.scratch);
-	if (rc < 0) {
-		kv_abort(kv);
-		return rc;
-	}
-	return kv_commit(kv);
-}
-
-int catalog_open(struct catalog **out, struct kv *kv)
-{
-	struct catalog *c = mem_new(sizeof(*c));
-	int rc;
-
-	c->kv = kv;
-	rc = catalog_reload(c);
-	if (rc < 0) {
-		catalog_close(c);
-		return rc;
-	}
-	*out = c;
 	return 0;
-}
-
-void catalog_close(struct catalog *c)
-{
-	if (c->batch)
-		kv_abort(c->kv);
-	map_free(c->map);
-	map_cache_drop(c);
-	mem_free(c->ending);
-	mem_free(c->given);
-	mem_free(c->scratch);
-	mem_free(c);
-}
-
-int catalog_reload(struct catalog *c)
-{
-	int rc;
-
-	CHECK(!c->batch);
-	c->rc = 0;
-	c->meta_dirty = c->given_known = false;
-	map_cache_drop(c);
-	rc = meta_read(c);
-	if (rc == 0)
-		rc = map_read(c);
-	if (rc == 0)
-		rc = ending_read(c);
-	if (rc == 0)
-		rc = refill_read(c);
-	if (rc == 0)
-		rc = policy_read(c);
-	if (rc == 0)
-		rc = groups_read(c);
-	if (rc == 0)
-		rc = projects_read(c);
-	if (rc == 0)
-		rc = restored_read(c);
-	return rc < 0 ? rc : accept_read(c);
-}
-
-void catalog_set_watch(struct catalog *c, const struct catalog_watch *watch, void *ctx)
-{
-	c->watch = watch;
-	c->watch_ctx = ctx;
 }
 
 void catalog_get_stats(const struct catalog *c, struct catalog_stats *out)
@@ -230,4 +185,25 @@ void catalog_get_stats(const struct catalog *c, struct catalog_stats *out)
 		.sessions = m->sessions,
 		.map = m->map,
 	};
+}
+
+int records_read(struct catalog *c)
+{
+	int rc;
+
+	db_set_error(c, 0);
+	c->meta_dirty = c->given_known = false;
+	map_cache_drop(c);
+	rc = meta_read(c);
+	if (rc == 0)
+		rc = map_read(c);
+	return rc == 0 ? ending_read(c) : rc;
+}
+
+bool meta_exists(struct catalog *c)
+{
+	struct key k = meta_key();
+	struct kv_span v;
+
+	return db_get(c, &k, &v);
 }

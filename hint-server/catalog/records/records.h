@@ -83,7 +83,7 @@ struct key {
 	X(u32, wrote_by) X(u64, wrote_index) X(u64, wrote_other) \
 	X(u32, used_by) X(u64, used_index) X(u64, used_other) X(u8, watched)
 
-/* It ends with these if it has any `sharing` (snapshots/pins.c). pinning: enum inode_pinning. whole: the pins
+/* It ends with these if it has any `sharing` (pins.c). pinning: enum inode_pinning. whole: the pins
  * up to this epoch were on all replicas, and no disk was replaced since. same: the pinned epoch since which it
  * was not written; 0: none. */
 #define INODE_SHARING(X) \

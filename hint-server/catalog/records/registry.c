@@ -2,7 +2,7 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 RECORD_CODEC(session_record, SESSION_RECORD)
 RECORD_CODEC(server_record, SERVER_RECORD)

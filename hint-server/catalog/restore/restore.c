@@ -3,7 +3,6 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
-#include "hint-server/catalog/restore/restored.h"
 #include "hint-server/catalog/servers/servers.h"
 
 #include <stdio.h>
@@ -171,7 +170,7 @@ static void end_sessions(struct restore *r)
 	delete_all(c, 'g');
 	delete_all(c, 'G');
 	delete_all(c, 'b'); /* the disks themselves say what they lack */
-	c->refilling = false;
+	refill_forget(c);
 }
 
 /* Machines that the copy does not know keep their ids when they rejoin, so no new one may get those. */
@@ -223,8 +222,8 @@ static void begin_incarnation(struct restore *r)
 
 	close_tokens(c, r->out->incarnation - c->meta.incarnation);
 	c->meta.incarnation = r->out->incarnation;
-	c->meta.next_file = c->meta.next_session = 1;
-	c->meta.applied = c->index;
+	meta_restart_ids(c);
+	meta_set_applied(c);
 	meta_changed(c);
 	timeline_begin_history(c, r->order->timeline);
 	policy_lift_verdict(c);
@@ -240,7 +239,7 @@ static void rewrite(struct restore *r)
 {
 	struct catalog *c = r->c;
 
-	c->meta.format = level_format(WIRE_LEVEL); /* the cluster may have reached it since the copy was made */
+	meta_set_level(c, WIRE_LEVEL); /* the cluster may have reached it since the copy was made */
 	end_sessions(r);
 	maps_renumber(r);
 	projects_restore(r);
@@ -251,7 +250,7 @@ static void rewrite(struct restore *r)
 	snapshots_restore(r);
 	names_restore(r);
 	maps_release(r);
-	c->restored = (struct catalog_restored){
+	const struct catalog_restored restored = {
 		.open = true,
 		.server = r->order->voter.id,
 		.timeline = r->order->timeline,
@@ -260,7 +259,7 @@ static void rewrite(struct restore *r)
 		.source_wall = r->order->source_wall,
 		.reported = r->out->reported,
 	};
-	restored_store(c);
+	restored_store(c, restored);
 	r->out->files = c->meta.files;
 	r->out->projects = c->projects.count;
 	r->out->unclean = c->meta.repairs;
@@ -287,7 +286,8 @@ int catalog_restore(struct catalog *c, const struct restore_order *order, const 
 	struct restore r = {.c = c, .order = order, .ops = ops, .ctx = ctx, .out = out};
 
 	memset(out, 0, sizeof(*out));
-	c->index = MAX(c->meta.applied, (uint64_t)2) + 1; /* later servers must not replay from the start */
+	/* later servers must not replay from the start */
+	meta_set_index(c, MAX(c->meta.applied, (uint64_t)2) + 1);
 	r.deletions_noted = catalog_level(c) >= LEVEL_DELETIONS;
 	maps_load(&r);
 	if (r.rc == 0)

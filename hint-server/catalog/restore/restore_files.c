@@ -19,7 +19,6 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
-#include "hint-server/catalog/restore/restored.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
@@ -309,8 +308,8 @@ static void adopt(struct restore *r, struct restore_file *f, struct restore_entr
 		f->i.uid = note.uid;
 		f->i.gid = note.gid;
 	}
-	r->c->meta.inodes++;
-	r->c->meta.files++;
+	meta_add_inode(r->c);
+	meta_add_file(r->c);
 }
 
 static void store(struct restore *r, struct restore_file *f)

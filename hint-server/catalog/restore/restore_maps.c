@@ -3,6 +3,7 @@
  * All get new versions, above any that the old catalog can have made. So no version means two maps, and no
  * server refuses a file for a map that only it has heard of. Where versions are missing, maps are put in
  * between, since files move by one server at a time (rebalance.c). */
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
@@ -113,7 +114,7 @@ void maps_renumber(struct restore *r)
 		publish(r, old[i].map, old[i].was, ++version);
 	}
 	if (balances)
-		r->c->meta.balance = version;
+		balance_at_once(r->c, version);
 	mem_free(old);
 }
 

@@ -138,7 +138,7 @@ static void make_folder(struct names *all, struct inode *top)
 	entry_add(c, top, span_of(all->folder_name), &all->folder);
 	inode_store(c, top);
 	inode_store(c, &all->folder);
-	c->meta.inodes++;
+	meta_add_inode(c);
 }
 
 /* One that somebody else has made may be open to all, so it is not used. */

@@ -5,6 +5,7 @@
  * each one that the file may have had is tried against the servers' lists, and the best is taken. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/restore/restore_private.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <stdlib.h>
 

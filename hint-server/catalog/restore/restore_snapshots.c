@@ -9,7 +9,6 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
-#include "hint-server/catalog/restore/restored.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <stdlib.h>
@@ -143,8 +142,8 @@ static void make_snapshot(struct restore *r, const struct inode *origin, struct 
 	i.ino = meta_new_file(c, project);
 	i.inherited = pages_inherited(&b);
 	map_count(c, i.map, 1);
-	c->meta.inodes++;
-	c->meta.files++;
+	meta_add_inode(c);
+	meta_add_file(c);
 	base_give(c, &i, SHARING_SNAPSHOT, &b, r->order->source_wall);
 	inode_set_damaged(c, &i, findings & FINDING(DAMAGED));
 	inode_store(c, &i);

@@ -26,7 +26,7 @@ bool catalog_hint_removed(struct catalog *c, server_id_t server)
 	return server && db_get(c, &k, &v);
 }
 
-int catalog_apply_hints(struct catalog *c, const struct hint_list *list, struct catalog_reply *reply)
+void hints_store(struct catalog *c, const struct hint_list *list)
 {
 	const struct key k = key1('V', 0);
 	uint8_t bytes[HINT_LIST_BYTES_MAX];
@@ -47,7 +47,6 @@ int catalog_apply_hints(struct catalog *c, const struct hint_list *list, struct 
 		(void)op_cert(c, &revoke, NULL); /* does nothing without a CA */
 	}
 	db_put(c, &k, bytes, hint_list_encode(list, bytes));
-	return catalog_apply(c, list->version, NULL, reply);
 }
 
 bool hints_sound(struct catalog *c)

@@ -4,16 +4,6 @@
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/servers/servers.h"
 
-unsigned catalog_level(const struct catalog *c)
-{
-	return c->meta.format - FORMAT_VERSION + WIRE_LEVEL_OLDEST;
-}
-
-uint32_t level_format(unsigned level)
-{
-	return level - WIRE_LEVEL_OLDEST + FORMAT_VERSION;
-}
-
 bool catalog_is_unused(const struct catalog *c)
 {
 	return c->meta.incarnation == 1 && c->meta.next_session == 1;
@@ -30,7 +20,7 @@ enum status op_level(struct catalog *c, const struct msg *m, struct catalog_repl
 		return STATUS_INVALID;
 	if (m->op_level.level <= before)
 		return STATUS_EXISTS;
-	c->meta.format = level_format(m->op_level.level);
+	meta_set_level(c, m->op_level.level);
 	meta_changed(c);
 	(void)timeline_begin(c, m->op_level.timeline);
 	if (before < LEVEL_QUORUMS && catalog_is_unused(c))

@@ -2,7 +2,6 @@
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/placement/placement.h"
-#include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/servers/servers.h"
 
@@ -332,5 +331,28 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 	r->margin_ms = c->meta.margin_ms;
 	r->map = c->meta.map;
 	r->files_complete_from = s.complete_from;
+	return STATUS_OK;
+}
+
+enum status op_machine(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const struct map_server *at = map_find_server(c->map, c->session.server);
+	const bool balances = c->meta.balance == c->meta.map;
+	struct map *next;
+
+	(void)reply;
+	if (c->session.kind != SERVER_CORE)
+		return STATUS_INVALID;
+	receipt_key_store(c, c->session.server, m->op_machine.receipt_key);
+	if (!machine_store(c, c->session.server, m->op_machine.machine))
+		return m->op_machine.machine.len == 0 && m->op_machine.receipt_key ? STATUS_OK : STATUS_INVALID;
+	if (!at)
+		return STATUS_OK;
+	next = map_copy(c->map, c->map->servers);
+	machine_load(c, at->id, next->server[at - c->map->server].machine);
+	next->version++;
+	map_publish(c, next);
+	if (balances) /* no share has changed, so spreading need not wait again */
+		balance_at_once(c, c->meta.map);
 	return STATUS_OK;
 }

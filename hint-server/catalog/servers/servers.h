@@ -14,9 +14,10 @@ void session_end(struct catalog *c, const struct session_record *s);
 enum status shown_take(struct catalog *c, struct span shown, bool member);
 void receipt_key_store(struct catalog *c, server_id_t id, uint64_t key);
 
-/* --- op_level.c --- */
+/* --- op_restore.c --- */
 
-uint32_t level_format(unsigned level); /* meta.format at that level */
+int restored_read(struct catalog *c);
+void restored_store(struct catalog *c, struct catalog_restored restored);
 
 /* --- op_timeline.c --- */
 
@@ -25,5 +26,6 @@ void timeline_begin_history(struct catalog *c, uint64_t id); /* the same, and fo
 
 /* --- op_identity.c, hints.c --- */
 
+void hints_store(struct catalog *c, const struct hint_list *list); /* revokes those that it lacks */
 bool identities_sound(struct catalog *c); /* catalog_check()'s own */
 bool hints_sound(struct catalog *c);      /* the same */

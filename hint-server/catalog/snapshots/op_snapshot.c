@@ -3,7 +3,6 @@
  * A source has to be clean and unheld in this very entry (trap S13). Its last release has flushed everything,
  * and brought the true size and stale map. The entry uses up one of its epochs, in which nobody writes. */
 #include "hint-server/catalog/names/names.h"
-#include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
 
@@ -155,7 +154,7 @@ static uint64_t make(struct catalog *c, const struct msg_op_snapshot *op, const 
 		acl_inherit(c, &i, dir, op->umask);
 	entry_add(c, dir, file->name, &i);
 	inode_store(c, &i);
-	c->meta.inodes++;
+	meta_add_inode(c);
 	return i.ino;
 }
 
@@ -208,5 +207,26 @@ enum status op_snapshot(struct catalog *c, const struct msg *m, struct catalog_r
 		(void)make(c, op, &file[k], &dir);
 	dir.mtime = dir.ctime = op->now;
 	inode_store(c, &dir);
+	return STATUS_OK;
+}
+
+enum status op_pinned(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	const struct msg_op_pinned *op = &m->op_pinned;
+	struct inode i;
+
+	if (!inode_load(c, op->ino, &i))
+		return STATUS_STALE;
+	if (!(i.sharing & SHARING_STAMPED))
+		return STATUS_INVALID;
+	if (i.holder != op->session || i.epoch != op->epoch)
+		return STATUS_LOST;
+	if (!file_project(i.ino)) /* op_usage tells that, with the loan */
+		i.retained = MIN(op->retained, PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
+	if (op->done & DUE_PINS && !(i.pinning & PIN_UNTOLD))
+		i.pinning &= (uint8_t)~PIN_DUE;
+	if (op->done & DUE_FREE && !(i.pinning & PIN_UNTOLD))
+		i.pinning &= (uint8_t)~PIN_FREE;
+	inode_store(c, &i);
 	return STATUS_OK;
 }

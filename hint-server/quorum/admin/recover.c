@@ -1,5 +1,5 @@
 /* A file that lost too many replicas (distcloud file recover): what is left of it, what may be
- * missing, and the operator's consent to that (catalog/leases/op_accept_loss.c). */
+ * missing, and the operator's consent to that (catalog/placement/op_accept_loss.c). */
 #include "common/server/admin.h"
 #include "common/wire/snapshot.h"
 #include "hint-server/quorum/admin/health.h"

@@ -3,9 +3,9 @@
  *   R 0     the last restore: struct catalog_restored
  *   D ino   the file has lost blocks. Nobody gets its lease until that is accepted (op_accept_loss.c) */
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/restore/restored.h"
+#include "hint-server/catalog/servers/servers.h"
 
-#include "hint-server/catalog/records/record.h"
+#include "common/base/record.h"
 
 #define RESTORED_RECORD(X) \
 	X(u8, open) X(u32, server) X(u64, timeline) X(u64, index) \
@@ -27,11 +27,12 @@ int restored_read(struct catalog *c)
 	return cursor_done(&cur) ? 0 : ERR_CORRUPT;
 }
 
-void restored_store(struct catalog *c)
+void restored_store(struct catalog *c, struct catalog_restored restored)
 {
-	uint8_t bytes[RECORD_BYTES_MAX], *end = put_catalog_restored(&c->restored, bytes);
+	uint8_t bytes[RECORD_BYTES_MAX], *end = put_catalog_restored(&restored, bytes);
 	const struct key k = key1('R', 0);
 
+	c->restored = restored;
 	db_put(c, &k, bytes, (size_t)(end - bytes));
 }
 
@@ -45,19 +46,8 @@ enum status op_restored(struct catalog *c, const struct msg *m UNUSED, struct ca
 	if (!c->restored.open)
 		return STATUS_EXISTS;
 	c->restored.open = false;
-	restored_store(c);
+	restored_store(c, c->restored);
 	return STATUS_OK;
-}
-
-void inode_set_damaged(struct catalog *c, struct inode *i, bool damaged)
-{
-	const struct key k = key1('D', i->ino);
-
-	if (damaged)
-		db_mark(c, &k);
-	else if (i->flags & INO_DAMAGED)
-		db_del(c, &k);
-	i->flags = (uint16_t)(damaged ? i->flags | INO_DAMAGED : i->flags & ~INO_DAMAGED);
 }
 
 bool catalog_damaged_next(struct catalog *c, uint64_t after, uint64_t *ino)

@@ -1,7 +1,5 @@
 /* Look-ups for the leader and for administrators' commands. */
-#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
 
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out)
 {
@@ -186,4 +184,9 @@ bool catalog_orphan_next(struct catalog *c, uint64_t after, uint64_t *ino)
 bool catalog_repair_next(struct catalog *c, uint64_t after, uint64_t *ino)
 {
 	return db_next(c, 'u', after, ino);
+}
+
+bool catalog_refilling(const struct catalog *c)
+{
+	return c->refilling;
 }

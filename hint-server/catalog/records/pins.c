@@ -8,10 +8,7 @@
  * Each layer of each base is pinned, from the entry that makes the file to the one that removes it. A file with
  * pins is never removed (trap S19): it is kept without a name, and becomes an orphan again with its last
  * pin. */
-#include "hint-server/catalog/snapshots/snapshots.h"
-
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/restore/restored.h"
 
 #define PIN_RECORD_BYTES 20
 
@@ -134,27 +131,6 @@ void pins_keep(struct catalog *c, struct inode *i)
 {
 	inode_unmark_orphan(c, i);
 	i->pinning |= PIN_KEPT | PIN_FREE | PIN_UNTOLD;
-}
-
-enum status op_pinned(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
-{
-	const struct msg_op_pinned *op = &m->op_pinned;
-	struct inode i;
-
-	if (!inode_load(c, op->ino, &i))
-		return STATUS_STALE;
-	if (!(i.sharing & SHARING_STAMPED))
-		return STATUS_INVALID;
-	if (i.holder != op->session || i.epoch != op->epoch)
-		return STATUS_LOST;
-	if (!file_project(i.ino)) /* op_usage tells that, with the loan */
-		i.retained = MIN(op->retained, PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
-	if (op->done & DUE_PINS && !(i.pinning & PIN_UNTOLD))
-		i.pinning &= (uint8_t)~PIN_DUE;
-	if (op->done & DUE_FREE && !(i.pinning & PIN_UNTOLD))
-		i.pinning &= (uint8_t)~PIN_FREE;
-	inode_store(c, &i);
-	return STATUS_OK;
 }
 
 /* --- bases --- */

@@ -4,10 +4,8 @@
  * This is kept in a record of its own, key 'a': the next grants of the file are recoveries that take what
  * is left for the whole (access-server/volume/recovery/recovery.c), until one of them has given the file back
  * clean. Then the record says in which epoch that was, for as long as the file exists. */
-#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
-#include "hint-server/catalog/snapshots/snapshots.h"
-#include "hint-server/catalog/restore/restored.h"
 
 #include <sys/stat.h>
 

@@ -2,7 +2,6 @@
  * may be hundreds of thousands, and one log entry that rewrites as many inodes would stop every voter for
  * seconds. So the end of a session is one record, which counts at once wherever an inode is read. The
  * inodes themselves follow, a few with each entry. */
-#include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/records/db.h"
 
 #include "common/base/mem.h"
