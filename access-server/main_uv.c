@@ -5,7 +5,7 @@
 
 #include "access-server/access.h"
 #include "access-server/fuse/bugs.h"
-#include "access-server/fuse/pages/notifier_sys.h"
+#include "access-server/fuse/invalidate/notifier_sys.h"
 #include "access-server/volume/bugs.h"
 #include "common/base/log.h"
 #include "common/server/platform_sys.h"

@@ -13,9 +13,9 @@
 #include "access-server/fuse/inodes/kernel_names.h"
 #include "access-server/fuse/mount/guard_sys.h"
 #include "access-server/fuse/mount/mount.h"
-#include "access-server/fuse/pages/notifier_sys.h"
+#include "access-server/fuse/invalidate/notifier_sys.h"
 #include "access-server/fuse/pages/pages.h"
-#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/call.h"
 #include "access-server/fuse/size/size.h"
 
 #define FS_THREADS_MAX 32
@@ -86,6 +86,9 @@ struct fs {
 	void (*stop_done)(void *ctx);
 	void *stop_ctx;
 };
+
+/* session_sys.c */
+void fs_start_threads(struct fs *fs);
 
 /* stop_sys.c: to be called when the threads have ended. */
 void fs_close(struct fs *fs);

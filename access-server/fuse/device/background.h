@@ -17,5 +17,6 @@ struct background {
 
 void background_init(struct background *b);
 void background_open(struct fs *fs);    /* To be called once it is mounted. */
+void background_forget(struct background *b); /* The kernel's limit is not known any more. */
 void background_close(struct background *b);
 nsec_t background_watch(struct fs *fs, nsec_t now); /* Returns when to call it again. */

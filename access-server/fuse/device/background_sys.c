@@ -96,3 +96,8 @@ nsec_t background_watch(struct fs *fs, nsec_t now)
 	tell(b->threshold, n / 4 * 3);
 	return b->look_at;
 }
+
+void background_forget(struct background *b)
+{
+	b->told = 0;
+}

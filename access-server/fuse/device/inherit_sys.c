@@ -140,16 +140,12 @@ void inherit_prepare(struct fs *fs)
 {
 	take_slots(fs);
 	init_again(fs);
-	writebacks_inherit(fs);
-	appends_inherit(fs);
-	fs->inherited.dropping = true;
 }
 
-bool fs_inherit(struct fs *fs, bool blame)
+bool inherit_blame(struct fs *fs, bool blame)
 {
 	const bool blamed = blame && refuse_marked(fs);
 
-	fs->inherited.dropping = false;
 	fs->saving.memory->marked = 0;
 	return blamed;
 }

@@ -64,16 +64,22 @@ bool serving_on_loop(void);
 void serving_park(struct fs *fs);                  /* waits until threads are to read requests */
 /* Tells the loop the size of a request that a thread has read. */
 void serving_saw(struct fs *fs, size_t bytes);
+/* Delivers the letter on the loop; at once if this is the loop. */
+void fs_post(struct fs *fs, struct letter *letter, void (*deliver)(struct letter *letter));
 void serving_enter(bool loop);                     /* sets what serving_on_loop() says */
 /* On the loop: processes a request of a predecessor. */
 void serving_run_here(struct fs *fs, const struct fuse_buf *buf, struct saved *slot);
 
-/* session_sys.c. Processes a request on the thread that read it. Its call takes the slot, which may be NULL. */
+/* raw_sys.c. Processes a request on the thread that read it. Its call takes the slot, which may be NULL. */
 void fs_process(struct fs *fs, const struct fuse_buf *buf, struct saved *slot, bool again);
 struct saved *fs_raw_saved(void);                  /* of the request that this thread is processing */
 bool fs_raw_again(void);                           /* a predecessor has read that one */
 void fs_raw_take(struct call *c);
-void fs_start_threads(struct fs *fs);
+void call_answered(struct call *c); /* to be called before the answer: no interrupt comes after this */
+/* The raw request that this thread is processing: libfuse hides some of its flags. */
+const struct fuse_in_header *fs_raw_request(void);
+bool fs_raw_nameless(void); /* a FUSE_CREATE that was a FUSE_TMPFILE */
+bool fs_raw_kill_sgid(void); /* a FUSE_SETXATTR that changes an ACL and has to clear setgid */
 
 /* saved_sys.c. Reader 0 is the loop. */
 ssize_t saved_answer(int device, const struct iovec *iov, int n); /* as writev(2) */
@@ -87,6 +93,7 @@ void saved_list_free(struct fs *fs, struct saved *slot); /* one that is free alr
 
 /* inherit_sys.c, on the loop. */
 void inherit_prepare(struct fs *fs);
+bool inherit_blame(struct fs *fs, bool blame); /* as fs_inherit() */
 void inherit_begin(struct fs *fs, bool careful);
 nsec_t inherit_watch(struct fs *fs, nsec_t now);
 void writebacks_inherit(struct fs *fs);

@@ -200,3 +200,11 @@ void serving_free(struct fs *fs)
 	pthread_cond_destroy(&fs->serving.turned);
 	pthread_mutex_destroy(&fs->serving.lock);
 }
+
+void fs_post(struct fs *fs, struct letter *letter, void (*deliver)(struct letter *letter))
+{
+	if (serving_on_loop())
+		deliver(letter);
+	else
+		mailbox_post(&fs->mailbox, letter, deliver);
+}

@@ -112,3 +112,8 @@ void forget_free(struct fs *fs)
 	DL_FOREACH_SAFE(fs->forgotten, f, next)
 		mem_free(f);
 }
+
+void forget_by_remount(struct fs *fs)
+{
+	fs->inherited.remount_due = true;
+}

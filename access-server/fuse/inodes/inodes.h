@@ -5,9 +5,15 @@
 
 #include "access-server/fuse/inodes/evicted_inodes.h"
 #include "access-server/fuse/pages/next_read.h"
-#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/call.h"
 #include "access-server/fuse/size/kernel_size.h"
 #include "access-server/fuse/size/newest_attrs.h"
+
+struct told_name {
+	struct told_name *next;
+	uint64_t dir;
+	char name[];
+};
 
 /* An inode that the kernel knows. `lookups` says how often it was told of it since it last forgot it; `dir`
  * and `name` are where it last found a directory. */
@@ -19,7 +25,7 @@ struct known {
 	uint32_t mode;               /* only the file type is used */
 	bool deleted;                /* it has no name any more */
 	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
-	struct told_name *names;     /* deleted_inodes_sys.c: names of an inode that is no directory */
+	struct told_name *names;     /* told_names_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
 	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
 	pid_t changer;
@@ -57,7 +63,12 @@ struct known {
 };
 
 /* known_inodes_sys.c, on the loop. */
-void known_add(struct call *c, struct msg_r_inode *a); /* the answer to `c` tells the kernel of this inode */
+void known_attach(struct fs *fs, struct volume *v, const struct front_ops *ops); /* as a front end of it */
+/* An answer tells the kernel of this inode. Returns it if it is new to the kernel, otherwise NULL. */
+struct known *known_add(struct fs *fs, const struct msg_r_inode *a);
+void known_set_type(struct known *k, uint32_t mode);
+void known_set_place(struct known *k, uint64_t dir, struct span name); /* of a directory */
+struct stat stat_of(const struct msg_r_inode *a);
 void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups);
 void known_free(struct fs *fs);
 struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does not know it */
@@ -67,6 +78,7 @@ nsec_t known_watch(struct fs *fs, nsec_t now);         /* lets some rest; when t
 /* forget_sys.c. The first on any thread, the others on the loop. */
 void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n);
 void forget_remounted(struct fs *fs, int rc);          /* an asker's answer to ASK_FORGET */
+void forget_by_remount(struct fs *fs);                 /* soon, for a deleted inode */
 nsec_t forget_watch(struct fs *fs, nsec_t now);
 void forget_free(struct fs *fs);
 
@@ -77,10 +89,12 @@ void place_moved(struct call *c);   /* after a RENAME by this machine */
 void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino);
 nsec_t places_watch(struct fs *fs, nsec_t now);
 
-/* deleted_inodes_sys.c, on the loop. */
+/* told_names_sys.c, on the loop. */
 /* The kernel was told of this name. */
 void names_told(struct fs *fs, uint64_t ino, uint64_t dir, struct span name);
 void names_free(struct known *k);
 struct rested *names_rest(const struct known *k);      /* with its names; the rest is to be filled in */
 void names_woken(struct known *k, const struct rested *r);
+
+/* deleted_inodes_sys.c, on the loop. */
 int unused_forget(void *ctx, uint64_t ino);            /* as front_ops.forget_unused */

@@ -22,14 +22,16 @@
 #define PAUSE (10 * NSEC_MSEC) /* ... and what comes between two, */
 #define LONG_PAUSE NSEC_SEC   /* ... or if hardly any could be let go */
 #define HURRY 2048            /* so many beyond AWAKE_MAX halve the pause */
+#define BLKSIZE (128 * 1024)
 #define ADOPTED 1             /* in rested.type */
 
-static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode)
+static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode, nsec_t cached_at)
 {
 	struct known *k = mem_new(sizeof(*k));
 
 	k->ino = ino;
 	k->mode = mode;
+	k->cached_at = cached_at;
 	HASH_ADD(hh, fs->known, ino, sizeof(ino), k);
 	table_grow_early(&k->hh);
 	DL_APPEND(fs->awake, k);
@@ -54,7 +56,7 @@ static struct known *wake(struct fs *fs, uint64_t ino)
 
 	if (!r)
 		return NULL;
-	k = known_new(fs, ino, r->type & S_IFMT);
+	k = known_new(fs, ino, r->type & S_IFMT, 0);
 	k->lookups = r->lookups;
 	k->adopted = r->type & ADOPTED;
 	names_woken(k, r);
@@ -72,13 +74,12 @@ static bool kernel_has(struct fs *fs, uint64_t ino)
 /* Its type comes with the next attributes. It may have pages, and any size. */
 static struct known *adopt(struct fs *fs, uint64_t ino)
 {
-	struct known *k = kernel_has(fs, ino) ? known_new(fs, ino, 0) : NULL;
+	struct known *k = kernel_has(fs, ino) ? known_new(fs, ino, 0, clock_boottime()) : NULL;
 
 	if (!k)
 		return NULL;
 	k->adopted = true;
 	k->lookups = 1;
-	k->cached_at = clock_boottime();
 	fs->stats.inodes_known++;
 	return k;
 }
@@ -106,18 +107,29 @@ bool known_has(void *ctx, uint64_t ino)
 	return k || resting_has(&fs->resting, ino) || adopt(fs, ino);
 }
 
-void known_add(struct call *c, struct msg_r_inode *a)
+struct known *known_add(struct fs *fs, const struct msg_r_inode *a)
 {
-	struct fs *fs = c->fs;
-	struct known *k = known_find(fs, a->ino);
+	struct known *k = known_find(fs, a->ino), *added = NULL;
 
 	if (!k) {
-		k = known_new(fs, a->ino, a->mode);
+		k = added = known_new(fs, a->ino, a->mode, 0);
 		fs->stats.inodes_known++;
-		kernel_size_introduced(&k->size, a->size);
 	}
 	k->lookups++;
-	size_told(c, a);
+	return added;
+}
+
+void known_set_type(struct known *k, uint32_t mode)
+{
+	k->mode = mode;
+}
+
+void known_set_place(struct known *k, uint64_t dir, struct span name)
+{
+	mem_free(k->name);
+	k->name = mem_new(name.len + 1);
+	memcpy(k->name, name.p, name.len);
+	k->dir = dir;
 }
 
 void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups)
@@ -212,4 +224,47 @@ nsec_t known_watch(struct fs *fs, nsec_t now)
 	fs->fruitless = fruit ? 0 : fs->fruitless + LOOKS;
 	fs->rest_at = now + (fs->fruitless > 3 * HASH_COUNT(fs->known) ? MAX(pause, LONG_PAUSE) : pause);
 	return fs->rest_at;
+}
+
+/* --- for the kernel and the volume --- */
+
+static struct timespec timespec_of(uint64_t ns)
+{
+	int64_t t = (int64_t)ns, part = t % NSEC_SEC;
+
+	if (part < 0)
+		part += NSEC_SEC;
+	return (struct timespec){.tv_sec = (t - part) / NSEC_SEC, .tv_nsec = part};
+}
+
+struct stat stat_of(const struct msg_r_inode *a)
+{
+	struct stat st = {
+		.st_ino = a->ino,
+		.st_mode = a->mode,
+		.st_nlink = a->nlink,
+		.st_uid = a->uid,
+		.st_gid = a->gid,
+		.st_rdev = a->rdev,
+		.st_size = (off_t)a->size,
+		.st_blksize = BLKSIZE,
+		.st_blocks = (blkcnt_t)(S_ISREG(a->mode) ? a->pages * (PAGE_BYTES / 512)
+		                                         : DIV_UP(a->size, 512)),
+		.st_atim = timespec_of(a->atime),
+		.st_mtim = timespec_of(a->mtime),
+		.st_ctim = timespec_of(a->ctime),
+	};
+
+	return st;
+}
+
+struct front *fs_front(struct fs *fs)
+{
+	return &fs->front;
+}
+
+void known_attach(struct fs *fs, struct volume *v, const struct front_ops *ops)
+{
+	fs->front = (struct front){.ops = ops, .ctx = fs};
+	vol_front_add(v, &fs->front);
 }

@@ -14,7 +14,7 @@
  * if its thread has just asked for the size to read, and has gone on reading without a lease since. */
 #include "access-server/fuse/fs_internal.h"
 
-#include "access-server/fuse/requests/caller.h"
+#include "access-server/fuse/device/caller.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -98,7 +98,7 @@ void bulk_read_begins(struct call *c)
 		return;
 	c->bulk_read = r;
 	r->reads++;
-	k->leftovers++;
+	leftover_begins(k);
 }
 
 bool bulk_read_is_late(struct call *c, const struct known *k)
@@ -144,7 +144,7 @@ void bulk_read_answered(struct call *c)
 		keep(r, &c->req);
 	if (r->returned)
 		drop(c->fs, r);
-	if (!counts_on && k && k->leftovers > 0 && --k->leftovers == 0)
+	if (!counts_on && k && leftover_ends(k))
 		size_pages_dropped(c->fs, k->ino);
 }
 

@@ -5,7 +5,7 @@
 #include <semaphore.h>
 
 #include "access-server/fuse/inodes/inodes.h"
-#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/call.h"
 
 #define FS_INVALIDATORS 8 /* threads of each kind */
 
@@ -61,6 +61,8 @@ void drop_pages(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct 
 void drop_overtaken(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct call *then);
 /* The same for the page with the byte at `off`. `then` waits no longer than `limit`, unless that is 0. */
 void drop_tail(struct fs *fs, uint64_t ino, uint64_t off, struct call *then, nsec_t limit);
+void leftover_begins(struct known *k); /* counts in known.leftovers */
+bool leftover_ends(struct known *k);   /* true: that was the last one */
 void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len);
 /* Takes ownership of `list`. Calls recall_others_dropped() afterwards. */
 void drop_ranges(struct fs *fs, uint64_t ino, struct pages *list, unsigned n, uint64_t recall);

@@ -190,7 +190,7 @@ static void answered(struct call *c)
 		store_pages(c->fs, k->ino, c->req.off, c->req.out);
 	if (!c->req.no_cache || (c->bulk_read && c->req.as_of_seq) || PLANTED(FS_BUG_LEFTOVERS))
 		return;
-	k->leftovers++;
+	leftover_begins(k);
 	if (c->req.remote) {
 		look_answered(c);
 		return;
@@ -218,7 +218,7 @@ void pages_dropped(struct fs *fs, struct invalidation *in)
 		if (!k->reading && !k->writing && k->cached_at < in->since)
 			k->cached_at = 0;
 	}
-	if (in->leftover && k->leftovers > 0 && --k->leftovers == 0)
+	if (in->leftover && leftover_ends(k))
 		size_pages_dropped(fs, in->ino);
 }
 

@@ -1,7 +1,7 @@
 /* The life of a call: posted by a serving thread, submitted and answered on the loop. */
 #include "access-server/fuse/fs_internal.h"
 
-#include "access-server/fuse/requests/caller.h"
+#include "access-server/fuse/device/caller.h"
 #include "access-server/volume/wait.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -19,7 +19,7 @@ struct call *call_new(fuse_req_t fuse, enum vol_op op, uint64_t ino, size_t text
 	c->fuse = fuse;
 	c->thread = fuse_req_ctx(fuse)->pid;
 	c->req.op = op;
-	c->req.front = &c->fs->front;
+	c->req.front = fs_front(c->fs);
 	c->req.ino = ino_of_node(c->fs, ino);
 	return c;
 }
@@ -91,13 +91,6 @@ void calls_abandon(struct fs *fs)
 		c->interrupt_posted = false; /* the mailbox is closed: no interrupt is on its way any more */
 		call_finish(c);
 	}
-}
-
-/* After this no interrupt function is running, because libfuse calls it with the request's lock held. */
-void call_answered(struct call *c)
-{
-	if (c->fuse)
-		fuse_req_interrupt_func(c->fuse, NULL, NULL);
 }
 
 void call_reply(struct call *c)
@@ -225,23 +218,19 @@ static void deliver_interrupt(struct letter *letter)
 	}
 }
 
-nsec_t fs_watch(struct fs *fs, nsec_t now)
+nsec_t calls_watch(struct fs *fs, nsec_t now)
 {
-	nsec_t due = MIN(serving_tick(fs, now), MIN(places_watch(fs, now), size_watch(fs, now)));
 	struct call *c, *next;
 
-	due = MIN(due, MIN(background_watch(fs, now), MIN(appends_watch(fs, now), recalls_watch(fs, now))));
-	due = MIN(due, MIN(looks_watch(fs, now), MIN(known_watch(fs, now), forget_watch(fs, now))));
-	due = MIN(due, inherit_watch(fs, now));
 	if (!fs->watched)
-		return due;
+		return NSEC_NEVER;
 	if (now < fs->watch_at)
-		return MIN(due, fs->watch_at);
+		return fs->watch_at;
 	DL_FOREACH_SAFE(fs->calls, c, next)
 		if (c->watched && caller_dying(c->thread))
 			end_waiting(c);
 	fs->watch_at = now + WATCH_EVERY;
-	return fs->watched ? MIN(due, fs->watch_at) : due;
+	return fs->watched ? fs->watch_at : NSEC_NEVER;
 }
 
 /* Writebacks are left alone: no program waits for them, and their data must not be dropped. */
@@ -273,14 +262,6 @@ static void on_interrupt(fuse_req_t fuse, void *data)
 		return;
 	c->interrupt_posted = true;
 	mailbox_post(&c->fs->mailbox, &c->interrupt, deliver_interrupt);
-}
-
-void fs_post(struct fs *fs, struct letter *letter, void (*deliver)(struct letter *letter))
-{
-	if (serving_on_loop())
-		deliver(letter);
-	else
-		mailbox_post(&fs->mailbox, letter, deliver);
 }
 
 void call_post(struct call *c, void (*reply)(struct call *c))

@@ -106,7 +106,7 @@ static void each_told(struct call *c,
 
 static void add_one(struct call *c, const struct entry *e, struct msg_r_inode *a)
 {
-	known_add(c, a);
+	size_introduce(c, a);
 	if (S_ISDIR(e->mode))
 		place_listed(c->fs, c->req.ino, e->name, e->ino);
 	else

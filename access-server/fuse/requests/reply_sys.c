@@ -6,43 +6,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "access-server/fuse/requests/caller.h"
+#include "access-server/fuse/device/caller.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
 /* The I/O size that stat(2) recommends: tools copy files in pieces of it. */
-#define BLKSIZE (128 * 1024)
 #define BLKSIZE_AFAR (2 * 1024 * 1024) /* if each read costs a round trip to the writer's site */
-
-static struct timespec timespec_of(uint64_t ns)
-{
-	int64_t t = (int64_t)ns, part = t % NSEC_SEC;
-
-	if (part < 0)
-		part += NSEC_SEC;
-	return (struct timespec){.tv_sec = (t - part) / NSEC_SEC, .tv_nsec = part};
-}
-
-struct stat stat_of(const struct msg_r_inode *a)
-{
-	struct stat st = {
-		.st_ino = a->ino,
-		.st_mode = a->mode,
-		.st_nlink = a->nlink,
-		.st_uid = a->uid,
-		.st_gid = a->gid,
-		.st_rdev = a->rdev,
-		.st_size = (off_t)a->size,
-		.st_blksize = BLKSIZE,
-		.st_blocks = (blkcnt_t)(S_ISREG(a->mode) ? a->pages * (PAGE_BYTES / 512)
-		                                         : DIV_UP(a->size, 512)),
-		.st_atim = timespec_of(a->atime),
-		.st_mtim = timespec_of(a->mtime),
-		.st_ctim = timespec_of(a->ctime),
-	};
-
-	return st;
-}
 
 double seconds(nsec_t ns)
 {
@@ -123,7 +92,7 @@ void reply_entry(struct call *c)
 		return;
 	if (place_left(c))
 		return;
-	known_add(c, &c->req.attr);
+	size_introduce(c, &c->req.attr);
 	e = entry_of(&c->req);
 	e.attr_timeout = attr_seconds(c->fs, e.ino, c->req.attr_valid);
 	place_told(c);
@@ -153,7 +122,7 @@ void reply_create(struct call *c)
 		c->req.rc = -ESTALE;
 	if (reply_error(c))
 		return;
-	known_add(c, &c->req.attr);
+	size_introduce(c, &c->req.attr);
 	e = entry_of(&c->req);
 	fill_open(c);
 	names_told(c->fs, e.ino, c->req.ino, c->req.name);
@@ -167,7 +136,7 @@ static void set_size(struct call *c, struct known *k, uint64_t size)
 {
 	tails_size_set(c, k, size);
 	kernel_size_set(&k->size, size);
-	k->append_next = 0;
+	append_reset(k);
 }
 
 void reply_open(struct call *c)
@@ -179,7 +148,7 @@ void reply_open(struct call *c)
 	fill_open(c);
 	k = c->req.flags & VOL_F_TRUNC ? known_find(c->fs, c->req.ino) : NULL;
 	if (k) {
-		k->mode = S_IFREG; /* it may be adopted */
+		known_set_type(k, S_IFREG); /* it may be adopted */
 		set_size(c, k, 0);
 	}
 	if (fuse_reply_open(c->fuse, &c->fi) == -ENOENT)

@@ -189,3 +189,8 @@ nsec_t appends_watch(struct fs *fs, nsec_t now)
 	fs->appends_until = now + PIECE_TAKES_MAX;
 	return fs->appends_until;
 }
+
+void append_reset(struct known *k)
+{
+	k->append_next = 0;
+}

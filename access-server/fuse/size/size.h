@@ -1,7 +1,8 @@
 /* Keeps the kernel's size of each file (i_size) right. */
 #pragma once
 
-#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/call.h"
+#include "access-server/fuse/inodes/inodes.h"
 #include "access-server/fuse/size/stat_helper_sys.h"
 
 /* size_uv.c */
@@ -35,6 +36,7 @@ bool size_holds(struct call *c);
 bool size_awaits(struct call *c, const struct msg_r_inode *a);
 /* To be called for attributes that go to the kernel; replaces them by newer ones. */
 void size_told(struct call *c, struct msg_r_inode *a);
+void size_introduce(struct call *c, struct msg_r_inode *a); /* the same, and the kernel counts a lookup */
 /* A write was answered, and the kernel believes that it ended there. */
 void size_written(struct call *c, uint64_t end);
 void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */
@@ -54,4 +56,5 @@ bool append_holds(struct call *c);
 bool append_written(struct call *c);             /* a WRITE is done; true: it will be answered later */
 /* A call arrived, perhaps the kernel's way to undo a failed write. */
 void append_undo(struct call *c);
+void append_reset(struct known *k);              /* earlier pieces say nothing about the next one */
 nsec_t appends_watch(struct fs *fs, nsec_t now);

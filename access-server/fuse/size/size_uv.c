@@ -282,7 +282,7 @@ void size_told(struct call *c, struct msg_r_inode *a)
 	if (a->ino == ROOT)
 		fs->sizes.root = *a;
 	if (k && !k->mode)
-		k->mode = a->mode;
+		known_set_type(k, a->mode);
 	if (k && S_ISREG(a->mode)) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
 		k->told_seq = MAX(k->told_seq, c->req.seq);
@@ -292,6 +292,15 @@ void size_told(struct call *c, struct msg_r_inode *a)
 		kernel_size_told(&k->size, a->size);
 	if (q)
 		renew(q, a);
+}
+
+void size_introduce(struct call *c, struct msg_r_inode *a)
+{
+	struct known *added = known_add(c->fs, a);
+
+	if (added)
+		kernel_size_introduced(&added->size, a->size);
+	size_told(c, a);
 }
 
 void size_written(struct call *c, uint64_t end)

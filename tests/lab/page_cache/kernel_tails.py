@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A site has a short file mapped while another one appends to it. Its kernel has the old size then, and newer kernels zero
-the cached page from there on when a call makes the file longer (access-server/fuse/pages/page_tails_sys.c). Neither the mapping
+the cached page from there on when a call makes the file longer (access-server/fuse/size/page_tails_sys.c). Neither the mapping
 nor a third site may see these zeros, and zeros that the program stores itself must reach the file.
 
 usage: kernel_tails.py BINDIR DIRECTORY

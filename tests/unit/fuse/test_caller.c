@@ -4,7 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "access-server/fuse/requests/caller.h"
+#include "access-server/fuse/device/caller.h"
 
 static void on_signal(int signum)
 {

@@ -73,7 +73,7 @@ static void show(struct fs *fs, struct known *k, uint64_t size)
 	DL_FOREACH(k->tails.list, t) {
 		if (t->from >= size)
 			continue;
-		k->leftovers++;
+		leftover_begins(k);
 		drop_leftover(fs, k->ino, t->from, 1);
 	}
 }
@@ -95,7 +95,7 @@ static void settle(struct fs *fs, struct known *k, uint64_t size)
 {
 	k->tails.settling = size;
 	if (size_ask_lock(fs, k->ino, ++k->tails.settles))
-		k->leftovers++;
+		leftover_begins(k);
 	else
 		callers_returned(fs, k);
 }
@@ -106,7 +106,7 @@ void tails_locked(struct fs *fs, uint64_t ino, uint32_t number)
 
 	if (k && k->tails.settling && number == k->tails.settles)
 		callers_returned(fs, k);
-	if (k && k->leftovers > 0 && --k->leftovers == 0)
+	if (k && leftover_ends(k))
 		size_pages_dropped(fs, ino);
 }
 

@@ -237,6 +237,16 @@ void drop_tail(struct fs *fs, uint64_t ino, uint64_t off, struct call *then, nse
 	fs->leaving++;
 }
 
+void leftover_begins(struct known *k)
+{
+	k->leftovers++;
+}
+
+bool leftover_ends(struct known *k)
+{
+	return k->leftovers > 0 && --k->leftovers == 0;
+}
+
 void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len)
 {
 	struct invalidation *in = mem_new(sizeof(*in));
@@ -291,7 +301,7 @@ static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, u
 	*in = (struct invalidation){.fs = fs, .ino = ino, .off = off, .len = len, .cookie = cookie};
 	if (k && fs->inherited.dropping) { /* the predecessor may have been about to drop some of these pages */
 		in->leftover = true;
-		k->leftovers++;
+		leftover_begins(k);
 	}
 	give(fs, INVALIDATE_RECALLED, in);
 	if (k && cookie)

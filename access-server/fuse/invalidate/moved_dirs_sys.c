@@ -16,14 +16,6 @@
 
 #define LEAVE_MAX (50 * NSEC_MSEC)
 
-static void set_place(struct known *k, uint64_t dir, struct span name)
-{
-	mem_free(k->name);
-	k->name = mem_new(name.len + 1);
-	memcpy(k->name, name.p, name.len);
-	k->dir = dir;
-}
-
 static bool is_place(const struct known *k, const struct vol_req *r)
 {
 	return k->dir == r->ino && strlen(k->name) == r->name.len &&
@@ -58,7 +50,7 @@ void place_told(struct call *c)
 	struct known *k = names_place(r) ? known_find(c->fs, r->attr.ino) : NULL;
 
 	if (k && !(k->name && is_place(k, r)))
-		set_place(k, r->ino, r->name);
+		known_set_place(k, r->ino, r->name);
 }
 
 void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino)
@@ -66,7 +58,7 @@ void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino)
 	struct known *k = known_find(fs, ino);
 
 	if (k && !(k->name && k->dir == dir && strcmp(k->name, name) == 0))
-		set_place(k, dir, (struct span){(const uint8_t *)name, (uint32_t)strlen(name)});
+		known_set_place(k, dir, (struct span){(const uint8_t *)name, (uint32_t)strlen(name)});
 }
 
 void place_moved(struct call *c)
@@ -75,9 +67,9 @@ void place_moved(struct call *c)
 	struct known *moved = known_find(c->fs, r->attr.ino), *swapped = known_find(c->fs, r->exchanged_ino);
 
 	if (moved && moved->name)
-		set_place(moved, r->new_ino, r->new_name);
+		known_set_place(moved, r->new_ino, r->new_name);
 	if (swapped && swapped->name)
-		set_place(swapped, r->ino, r->name);
+		known_set_place(swapped, r->ino, r->name);
 }
 
 nsec_t places_watch(struct fs *fs, nsec_t now)

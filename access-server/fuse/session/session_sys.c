@@ -23,69 +23,6 @@
 #define FLAGS_MORE \
 	(FUSE_PARALLEL_DIROPS | FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_ALLOW_MMAP)
 
-static _Thread_local const struct fuse_in_header *raw_request;
-static _Thread_local struct saved *raw_saved;
-static _Thread_local bool raw_nameless, raw_kill_sgid, raw_again;
-
-const struct fuse_in_header *fs_raw_request(void)
-{
-	return raw_request;
-}
-
-struct saved *fs_raw_saved(void)
-{
-	return raw_saved;
-}
-
-bool fs_raw_again(void)
-{
-	return raw_again;
-}
-
-void fs_raw_take(struct call *c)
-{
-	c->saved = raw_saved;
-	c->req.id = raw_saved->unique;
-	/* a copy has one id for two calls */
-	c->req.flags |= raw_again && c->req.op != VOL_READ ? VOL_F_RESUBMITTED : 0;
-	raw_saved = NULL;
-}
-
-bool fs_raw_nameless(void)
-{
-	return raw_nameless;
-}
-
-bool fs_raw_kill_sgid(void)
-{
-	return raw_kill_sgid;
-}
-
-/* Without FUSE_SETXATTR_EXT the name came earlier in the request, and libfuse still expects it there. */
-static void shorten_setxattr(struct fs *fs, struct fuse_in_header *in)
-{
-	struct fuse_setxattr_in *arg = (void *)(in + 1);
-	uint8_t *name = (uint8_t *)arg + FUSE_COMPAT_SETXATTR_IN_SIZE;
-
-	if (!(fs->kernel_flags & FUSE_SETXATTR_EXT) || in->len < sizeof(*in) + sizeof(*arg))
-		return;
-	raw_kill_sgid = arg->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID;
-	memmove(name, arg + 1, in->len - sizeof(*in) - sizeof(*arg));
-	in->len -= (uint32_t)(sizeof(*arg) - FUSE_COMPAT_SETXATTR_IN_SIZE);
-}
-
-/* libfuse 3.14 does not know FUSE_TMPFILE, which is FUSE_CREATE in everything but its number: "/" stands
- * in place of a name. */
-static void translate(struct fs *fs, struct fuse_in_header *in)
-{
-	raw_kill_sgid = false;
-	if (in->opcode == FUSE_SETXATTR)
-		shorten_setxattr(fs, in);
-	raw_nameless = in->opcode == FUSE_TMPFILE;
-	if (raw_nameless)
-		in->opcode = FUSE_CREATE;
-}
-
 /* FUSE_INIT is the first request of a connection, and is answered on the thread that read it. */
 static void add_flags(struct fs *fs, const struct iovec *iov, int n)
 {
@@ -106,7 +43,7 @@ static void add_flags(struct fs *fs, const struct iovec *iov, int n)
 
 static ssize_t io_writev(int fd, struct iovec *iov, int n, void *ctx)
 {
-	const struct fuse_in_header *in = raw_request;
+	const struct fuse_in_header *in = fs_raw_request();
 	const struct fuse_out_header *out = iov[0].iov_base;
 
 	if (in && in->opcode == FUSE_INIT && out->unique == in->unique)
@@ -125,7 +62,7 @@ static ssize_t io_read(int fd, void *buf, size_t len, void *ctx)
 static void op_init(void *ctx, struct fuse_conn_info *conn)
 {
 	struct fs *fs = ctx;
-	const struct fuse_init_in *in = (const void *)(raw_request + 1);
+	const struct fuse_init_in *in = (const void *)(fs_raw_request() + 1);
 	struct utsname system;
 
 	fs->kernel_flags = in->flags;
@@ -155,24 +92,6 @@ static void threads_end(struct fs *fs, unsigned n)
 		mailbox_post(&fs->mailbox, &fs->gone, deliver_gone);
 }
 
-void fs_process(struct fs *fs, const struct fuse_buf *buf, struct saved *slot, bool again)
-{
-	if (!serving_on_loop())
-		serving_saw(fs, buf->size);
-	raw_saved = slot;
-	raw_again = again;
-	translate(fs, buf->mem);
-	raw_request = buf->mem;
-	fuse_session_process_buf(fs->session, buf);
-	if (raw_saved) /* it was answered without a call */
-		saved_free(fs, raw_saved);
-	if (raw_request->opcode == FUSE_INIT) { /* the answer has just set the kernel's own limit */
-		mount_set_readahead(&fs->connection, fs->config.readahead_kib);
-		__atomic_store_n(&fs->serving.ready, true, __ATOMIC_RELEASE);
-	}
-	raw_request = NULL;
-}
-
 static void *serve(void *arg)
 {
 	struct fs *fs = arg;
@@ -196,7 +115,6 @@ static void *serve(void *arg)
 	threads_end(fs, 1);
 	return NULL;
 }
-
 
 static void deliver_gone(struct letter *letter)
 {
@@ -382,7 +300,23 @@ static void mount_inherited(struct fs *fs)
 	fs->mounted = true;
 	if (fs_is_there(fs))
 		background_open(fs);
-	fs->background.told = 0; /* the predecessor may have raised the limit */
+	background_forget(&fs->background); /* the predecessor may have raised the limit */
+}
+
+static void take_over(struct fs *fs)
+{
+	inherit_prepare(fs);
+	writebacks_inherit(fs);
+	appends_inherit(fs);
+	fs->inherited.dropping = true;
+}
+
+bool fs_inherit(struct fs *fs, bool blame)
+{
+	const bool blamed = inherit_blame(fs, blame);
+
+	fs->inherited.dropping = false;
+	return blamed;
 }
 
 static const struct fuse_custom_io custom_io = {.read = io_read, .writev = io_writev};
@@ -396,8 +330,7 @@ int fs_start(struct fs *fs, struct volume *v, const char **why)
 		return rc;
 	catch_kick();
 	fs->volume = v;
-	fs->front = (struct front){.ops = &fs_front_ops, .ctx = fs};
-	vol_front_add(v, &fs->front);
+	known_attach(fs, v, &fs_front_ops);
 	fs->session = new_session(fs);
 	*why = "libfuse refuses its options";
 	if (!fs->session)
@@ -417,7 +350,7 @@ int fs_start(struct fs *fs, struct volume *v, const char **why)
 	if (rc == 0)
 		rc = serving_start(fs);
 	if (rc == 0 && successor)
-		inherit_prepare(fs);
+		take_over(fs);
 	if (rc < 0 && fs->mounted && !successor) {
 		umount2(fs->path, MNT_FORCE | MNT_DETACH);
 		fs->mounted = false;
@@ -439,7 +372,12 @@ void fs_descriptors(const struct fs *fs, int *device, int *abort_file)
 	*abort_file = MAX(fs->abort_file, -1);
 }
 
-struct front *fs_front(struct fs *fs)
+nsec_t fs_watch(struct fs *fs, nsec_t now)
 {
-	return &fs->front;
+	nsec_t due = MIN(serving_tick(fs, now), MIN(places_watch(fs, now), size_watch(fs, now)));
+
+	due = MIN(due, MIN(background_watch(fs, now), MIN(appends_watch(fs, now), recalls_watch(fs, now))));
+	due = MIN(due, MIN(looks_watch(fs, now), MIN(known_watch(fs, now), forget_watch(fs, now))));
+	due = MIN(due, inherit_watch(fs, now));
+	return MIN(due, calls_watch(fs, now));
 }

@@ -1,5 +1,5 @@
 /* Reads from /proc whether a signal is about to end a thread, what the thread may do, and whether it runs. */
-#include "access-server/fuse/requests/caller.h"
+#include "access-server/fuse/device/caller.h"
 
 #include <inttypes.h>
 #include <linux/capability.h>

@@ -1,4 +1,4 @@
-#include "access-server/fuse/pages/notifier_sys.h"
+#include "access-server/fuse/invalidate/notifier_sys.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -92,22 +92,16 @@ void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_
                         int flags); /* copy_range_sys.c */
 void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg, struct fuse_file_info *fi,
               unsigned flags, const void *in, size_t in_len, size_t out_len); /* ioctl_sys.c */
-/* The raw request that this thread is processing: libfuse hides some of its flags. */
-const struct fuse_in_header *fs_raw_request(void);
-bool fs_raw_nameless(void); /* a FUSE_CREATE that was a FUSE_TMPFILE */
-bool fs_raw_kill_sgid(void); /* a FUSE_SETXATTR that changes an ACL and has to clear setgid */
 
 /* call_sys.c, on any thread. */
 struct call *call_new(fuse_req_t fuse, enum vol_op op, uint64_t ino, size_t text_bytes);
 void call_post(struct call *c, void (*reply)(struct call *c));
-/* Delivers the letter on the loop; at once if this is the loop. */
-void fs_post(struct fs *fs, struct letter *letter, void (*deliver)(struct letter *letter));
 
 /* call_sys.c, on the loop. */
 void call_close_handle(struct fs *fs, uint64_t ino, uint64_t handle);
 void call_continue(struct call *c, void (*reply)(struct call *c)); /* a request's next call, as call_post() */
 void call_submit(struct call *c);   /* hands it to the volume */
-void call_answered(struct call *c); /* to be called before the answer: no interrupt comes after this */
+nsec_t calls_watch(struct fs *fs, nsec_t now); /* ends those whose callers are dying */
 void calls_abandon(struct fs *fs);
 void call_finish(struct call *c); /* after the answer to a deferred call */
 void call_reply(struct call *c);  /* answers a deferred call and finishes it */
@@ -131,6 +125,5 @@ void reply_lock(struct call *c);
 void reply_seek(struct call *c);
 void reply_dirents(struct call *c);
 void reply_dirents_plus(struct call *c);
-struct stat stat_of(const struct msg_r_inode *a);
 double seconds(nsec_t ns);
 double attr_seconds(struct fs *fs, uint64_t ino, nsec_t valid); /* how long the kernel may use them */

@@ -1,26 +1,11 @@
-/* Makes the kernel forget deleted inodes that nobody uses, so that their space can be freed.
- *
- * The kernel keeps an inode as long as it has memory, even if nobody uses it. And an inode may be in use
- * without a handle: as a shell's directory, by a bind mount, or by a descriptor made with O_PATH. So neither
- * tells whether a deleted inode is in use. But if all its names are dropped from the kernel's cache, the
- * kernel forgets it unless something uses it.
- *
- * For a directory that would be harmful: there may be a new one of the same name by now, and a shell in it
- * would lose its way. So an asker looks the name up again, and the kernel drops it if it leads elsewhere. */
+/* The names by which the kernel knows an inode, for deleted_inodes_sys.c. */
 #include "access-server/fuse/fs_internal.h"
 
 #include <string.h>
-#include <sys/socket.h>
 
 #include "common/base/mem.h"
 
 #define NAMES_MAX 16 /* per inode; if more are in use, the kernel forgets the inode only when it needs memory */
-
-struct told_name {
-	struct told_name *next;
-	uint64_t dir;
-	char name[];
-};
 
 static bool is_name(const struct told_name *t, uint64_t dir, struct span name)
 {
@@ -102,35 +87,4 @@ void names_woken(struct known *k, const struct rested *r)
 		memcpy((*last)->name, p + 9, p[8]);
 		last = &(*last)->next;
 	}
-}
-
-static int forget_directory(struct fs *fs, const struct known *k)
-{
-	const struct asked a = {.ino = k->ino, .what = ASK_NAME};
-	const struct known *above = k->name ? known_find(fs, k->dir) : NULL;
-
-	if (above && above->deleted)
-		forget_then(fs, k->dir, k->name, NULL);
-	else if (fs->sizes.askers.ask < 0)
-		return -ENOTSUP;
-	else
-		(void)!send(fs->sizes.askers.ask, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL);
-	return 1;
-}
-
-int unused_forget(void *ctx, uint64_t ino)
-{
-	struct fs *fs = ctx;
-	struct known *k = known_find(fs, ino);
-
-	if (!k || !fs->mounted)
-		return 0;
-	fs->inherited.remount_due |= k->adopted && !S_ISDIR(k->mode); /* its names are not known */
-	k->deleted = true;
-	if (S_ISDIR(k->mode))
-		return forget_directory(fs, k);
-	for (const struct told_name *t = k->names; t; t = t->next)
-		forget_then(fs, t->dir, t->name, NULL);
-	names_free(k); /* other inodes may get these names next */
-	return 1;
 }

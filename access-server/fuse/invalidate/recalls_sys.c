@@ -61,7 +61,8 @@ static void let_go(struct fs *fs, struct known *k)
 
 	recall_ends(fs, k, in);
 	in->cookie = 0;
-	k->leftovers += !in->leftover;
+	if (!in->leftover)
+		leftover_begins(k);
 	in->leftover = true;
 	drop_attributes(fs, k->ino);
 	vol_invalidated(fs->volume, cookie);
