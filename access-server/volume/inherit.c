@@ -1,4 +1,4 @@
-/* A successor: the volume goes on from the ledger of a process that has ended (docs/internals/design.md).
+/* A successor: the volume goes on from the ledger of a process that has ended (docs/internals/recovery.md).
  *
  * 1. vol_inherit() makes files, handles, locks and results from the rows, and sends the changes in the
  *    session's slots again. The catalog answers each as it did before.
