@@ -6,6 +6,7 @@ if(TARGET dc_net)
 		dc_catalog dc_kv_lmdb dc_store dc_notes dc_restore dc_release PkgConfig::JANSSON)
 	dc_executable(distcloud main.c LIBS dc_ctl)
 	dc_install(distcloud distcloud.8)
+	install(FILES distcloud-json.7 DESTINATION ${CMAKE_INSTALL_MANDIR}/man7)
 	configure_file(distcloud-snapshot@.service.in distcloud-snapshot@.service @ONLY)
 	install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distcloud-snapshot@.service distcloud-snapshot@.timer
 		DESTINATION lib/systemd/system)

@@ -28,7 +28,7 @@ set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION}${DC_PACKAGE_COMMIT})
 
 configure_file(changelog.in changelog @ONLY)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(CODE "file(GLOB pages \$ENV{DESTDIR}${CMAKE_INSTALL_FULL_MANDIR}/man8/*.8)
+install(CODE "file(GLOB pages \$ENV{DESTDIR}${CMAKE_INSTALL_FULL_MANDIR}/man[78]/*.[78])
 	execute_process(COMMAND gzip -9nf \${pages} \$ENV{DESTDIR}${CMAKE_INSTALL_FULL_DOCDIR}/changelog
 		COMMAND_ERROR_IS_FATAL ANY)")
 

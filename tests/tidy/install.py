@@ -123,12 +123,13 @@ def check_pages(prefix):
         yield f"{name} is installed without a manual page"
     for name in sorted(pages.keys() - programs):
         yield f"{pages[name]} is the page of no installed program"
+    topics = {os.path.basename(page).rpartition(".")[0] for page in glob.glob(f"{prefix}/share/man/man7/*")}
     for name, page in pages.items():
         with open(page) as f:
             text = f.read()
         if f"\n.Sh NAME\n.Nm {name}\n" not in text or "\n.Sh SYNOPSIS\n" not in text:
             yield f"{page} lacks the name {name}, or a synopsis"
-        for other in sorted(set(re.findall(r"\bXr (distcloud\S*) \d", text)) - pages.keys()):
+        for other in sorted(set(re.findall(r"\bXr (distcloud\S*) \d", text)) - pages.keys() - topics):
             yield f"{page} refers to the page {other}, which is not installed"
 
 
