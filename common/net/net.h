@@ -95,7 +95,6 @@ bool net_is_up(const struct net *n, server_id_t peer);
 /* The connected servers of that kind; returns how many, at most `max`. */
 unsigned net_peers_up(const struct net *n, enum server_kind kind, server_id_t *out, unsigned max);
 enum server_kind net_peer_kind(const struct net *n, server_id_t peer); /* 0: it is not connected */
-const char *net_addr(const struct net *n, server_id_t peer); /* of the other end; "?" */
 
 /* Copies the trust and the certificate; any time. Connections that these forbid are closed within 25 ms, and
  * those that could be better are replaced without peer_down(). -EIO: OpenSSL does not take the certificate. */

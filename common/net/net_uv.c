@@ -335,13 +335,6 @@ enum server_kind net_peer_kind(const struct net *n, server_id_t peer)
 	return p && p->active ? (enum server_kind)p->kind : 0;
 }
 
-const char *net_addr(const struct net *n, server_id_t peer)
-{
-	struct peer *p = peer_find(n, peer);
-
-	return p && p->active ? p->active->addr : "?";
-}
-
 nsec_t net_rtt(const struct net *n, server_id_t peer)
 {
 	struct peer *p = peer_find(n, peer);

@@ -36,17 +36,6 @@ static uint8_t byte_level(uint8_t byte)
 	return byte > WIRE_LEVEL_OLDEST ? byte : WIRE_LEVEL_OLDEST;
 }
 
-unsigned msg_type_level(enum msg_type type)
-{
-	static const uint8_t levels[MSG_TYPE_MAX] = {
-#define M(name, number, fields, ...) [number] = __VA_ARGS__ + 0,
-		MSG_LIST(M)
-#undef M
-	};
-
-	return byte_level(levels[type]);
-}
-
 /* --- sizes --- */
 
 #define SIZE_u8(m, name) 1

@@ -241,7 +241,6 @@ MUST_CHECK int msg_decode_body(const uint8_t *p, size_t len, struct msg *m);
 /* The file of a request that has to keep its order among those that change that file; 0: it is none. */
 file_id_t msg_changed_file(const struct msg *m);
 const char *msg_type_name(enum msg_type type);
-unsigned msg_type_level(enum msg_type type); /* the level that introduced it */
 /* One readable line, for traces: "write file=7 block=3 ...". Returns snprintf's length. */
 int msg_print(const struct msg *m, char *out, size_t size);
 

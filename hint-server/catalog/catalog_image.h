@@ -51,7 +51,6 @@ MUST_CHECK int catalog_image_decode(struct catalog_image_reading *r, const uint8
 
 /* The same with a file. */
 MUST_CHECK int catalog_image_load(struct catalog_image_reading *r, const char *path);
-MUST_CHECK int catalog_image_load_header(struct catalog_image_reading *r, const char *path);
 
 /* Servers keep their images in this folder of their directory. */
 #define CATALOG_IMAGE_FOLDER "backups"

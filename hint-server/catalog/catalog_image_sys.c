@@ -47,11 +47,6 @@ int catalog_image_load(struct catalog_image_reading *r, const char *path)
 	return load(r, path, true);
 }
 
-int catalog_image_load_header(struct catalog_image_reading *r, const char *path)
-{
-	return load(r, path, false);
-}
-
 struct found {
 	char *path;
 	struct catalog_image image;

@@ -93,7 +93,6 @@ bool read_index_answer(struct read_index *r, const struct msg *m, nsec_t now)
 	for (unsigned i = 0; i < r->peers; i++) {
 		if (r->peer[i].id != m->src)
 			continue;
-		r->peer[i].heard = now;
 		if (m->term_check_reply.term != r->term || m->term_check_reply.nonce > r->sent)
 			continue;
 		r->peer[i].acked = MAX(r->peer[i].acked, m->term_check_reply.nonce);
@@ -136,13 +135,4 @@ bool read_index_fresh(const struct read_index *r, nsec_t since)
 nsec_t read_index_due(const struct read_index *r)
 {
 	return r->sent > r->confirmed ? r->resend_at : NSEC_NEVER;
-}
-
-unsigned read_index_heard(const struct read_index *r, nsec_t since)
-{
-	unsigned n = 1;
-
-	for (unsigned i = 0; i < r->peers; i++)
-		n += r->peer[i].heard && r->peer[i].heard >= since;
-	return n;
 }

@@ -22,7 +22,6 @@ struct read_index {
 	struct read_peer {
 		server_id_t id;
 		uint64_t acked;
-		nsec_t heard;
 		nsec_t older;    /* it confirmed no earlier term after this; valid once `acked` */
 	} peer[VOTER_PEERS_MAX]; /* the other voters */
 	unsigned peers;
@@ -47,4 +46,3 @@ bool read_index_older(const struct read_index *r, nsec_t own, nsec_t *out);
 /* True if a round that began after `since` has been confirmed. */
 bool read_index_fresh(const struct read_index *r, nsec_t since);
 nsec_t read_index_due(const struct read_index *r);
-unsigned read_index_heard(const struct read_index *r, nsec_t since); /* voters, self included */
