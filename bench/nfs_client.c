@@ -1,6 +1,7 @@
 #include "bench/nfs_client.h"
 
 #include "common/base/clock.h"
+#include "tests/support/nfs_codec.h"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>

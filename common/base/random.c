@@ -39,8 +39,3 @@ uint64_t random_below(struct random *r, uint64_t bound)
 	CHECK(bound > 0);
 	return (uint64_t)(((unsigned __int128)random_u64(r) * bound) >> 64);
 }
-
-bool random_chance(struct random *r, unsigned per_mille)
-{
-	return random_below(r, 1000) < per_mille;
-}

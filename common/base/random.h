@@ -10,4 +10,3 @@ struct random {
 void random_seed(struct random *r, uint64_t seed);
 uint64_t random_u64(struct random *r);
 uint64_t random_below(struct random *r, uint64_t bound); /* 0 ... bound - 1; bound > 0 */
-bool random_chance(struct random *r, unsigned per_mille);

@@ -145,12 +145,6 @@ int kv_del(struct kv *kv, struct kv_span key)
 	return kv->ops->del(kv, key);
 }
 
-int kv_seek(struct kv *kv, struct kv_span from, struct kv_span *key, struct kv_span *value)
-{
-	CHECK(from.len <= KV_KEY_BYTES_MAX);
-	return kv->ops->seek(kv, from, 0, key, value);
-}
-
 int kv_seek_prefix(struct kv *kv, struct kv_span from, size_t prefix, struct kv_span *key,
                    struct kv_span *value)
 {

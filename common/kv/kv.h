@@ -73,12 +73,9 @@ MUST_CHECK int kv_get(struct kv *kv, struct kv_span key, struct kv_span *value);
 MUST_CHECK int kv_put(struct kv *kv, struct kv_span key, struct kv_span value);
 MUST_CHECK int kv_del(struct kv *kv, struct kv_span key); /* -ENOENT if absent */
 
-/* First entry whose key is >= *key in memcmp order: fills both. -ENOENT at the end.
- * The spans are valid until the next write, commit or abort. */
-MUST_CHECK int kv_seek(struct kv *kv, struct kv_span from, struct kv_span *key,
-                       struct kv_span *value);
-/* The same, but only among keys that share the first `prefix` bytes of `from`. It takes no longer when many
- * keys behind these were deleted and that is not committed yet. */
+/* First entry whose key is >= `from` in memcmp order, among keys that share its first `prefix` bytes: fills
+ * both. -ENOENT at the end. The spans are valid until the next write, commit or abort. It takes no longer when
+ * many keys behind these were deleted and that is not committed yet. */
 MUST_CHECK int kv_seek_prefix(struct kv *kv, struct kv_span from, size_t prefix, struct kv_span *key,
                               struct kv_span *value);
 

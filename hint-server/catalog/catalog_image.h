@@ -45,10 +45,6 @@ MUST_CHECK int catalog_image_read(struct catalog_image_reading *r, catalog_image
 MUST_CHECK int catalog_image_read_header(struct catalog_image_reading *r, catalog_image_source *source,
                                          void *ctx);
 
-/* The same in memory. The caller frees *bytes, which has im->bytes of them. */
-MUST_CHECK int catalog_image_encode(struct kv *kv, struct catalog_image *im, uint8_t **bytes);
-MUST_CHECK int catalog_image_decode(struct catalog_image_reading *r, const uint8_t *bytes, size_t len);
-
 /* The same with a file. */
 MUST_CHECK int catalog_image_load(struct catalog_image_reading *r, const char *path);
 

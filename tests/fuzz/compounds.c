@@ -4,6 +4,8 @@
 
 #include "access-server/nfs/v4/compound.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/chance.h"
+#include "tests/support/nfs_codec.h"
 #include "tests/unit/nfs/calls.h"
 #include "tests/unit/nfs/draw.h"
 #include "tests/unit/volume/world.h"

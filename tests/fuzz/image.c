@@ -7,6 +7,7 @@
 #include "core-server/notes.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/image_memory.h"
 
 static void load(const uint8_t *data, size_t size)
 {

@@ -5,6 +5,7 @@
 #include "access-server/nfs/wire/wire.h"
 #include "common/base/mem.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/nfs_codec.h"
 
 #define MESSAGE_BYTES (128u << 10)
 

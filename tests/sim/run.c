@@ -21,6 +21,7 @@
 #include "tests/sim/operators/takeover.h"
 #include "tests/sim/operators/upgrader.h"
 #include "tests/sim/operators/voting.h"
+#include "tests/support/chance.h"
 
 #define START_MAX (20 * NSEC_SEC)
 #define CALM_DOWN_MAX (30 * NSEC_SEC)

@@ -14,13 +14,6 @@ static bool gives_list(enum mount3_proc proc)
 
 /* --- lists: each entry behind a 1, a 0 ends them --- */
 
-void mount3_put_mounted(struct xdr_out *x, struct span host, struct span dir)
-{
-	xdr_put_bool(x, true);
-	xdr_put_span(x, host);
-	xdr_put_span(x, dir);
-}
-
 void mount3_put_export(struct xdr_out *x, struct span dir, const struct span *groups, unsigned n)
 {
 	xdr_put_bool(x, true);
@@ -32,44 +25,6 @@ void mount3_put_export(struct xdr_out *x, struct span dir, const struct span *gr
 	xdr_put_bool(x, false);
 }
 
-bool mount3_get_mounted(struct xdr_in *x, struct span *host, struct span *dir)
-{
-	if (x->left == 0 || !xdr_get_bool(x))
-		return false;
-	*host = xdr_get_span(x, MOUNT3_NAME_BYTES_MAX);
-	*dir = xdr_get_span(x, MOUNT3_PATH_BYTES_MAX);
-	return !x->bad;
-}
-
-bool mount3_get_export(struct xdr_in *x, struct span *dir, struct span *groups, unsigned max, unsigned *n)
-{
-	*n = 0;
-	if (x->left == 0 || !xdr_get_bool(x))
-		return false;
-	*dir = xdr_get_span(x, MOUNT3_PATH_BYTES_MAX);
-	while (xdr_get_bool(x)) {
-		struct span group = xdr_get_span(x, MOUNT3_NAME_BYTES_MAX);
-
-		if (*n < max)
-			groups[*n] = group;
-		++*n;
-	}
-	return !x->bad;
-}
-
-static struct span get_list(struct xdr_in *x, enum mount3_proc proc)
-{
-	const uint8_t *first = x->p, *end = first;
-	struct span a, b;
-	unsigned n;
-
-	while (proc == MOUNT3_PROC_dump ? mount3_get_mounted(x, &a, &b) : mount3_get_export(x, &a, &b, 1, &n))
-		end = x->p;
-	if (x->p != end + 4) /* the 0 */
-		x->bad = true;
-	return xdr_since(x, first, 4);
-}
-
 /* --- procedures --- */
 
 bool mount3_get_args(struct xdr_in *x, enum mount3_proc proc, struct mount3_args *a)
@@ -78,12 +33,6 @@ bool mount3_get_args(struct xdr_in *x, enum mount3_proc proc, struct mount3_args
 	if (takes_path(proc))
 		a->path = xdr_get_span(x, MOUNT3_PATH_BYTES_MAX);
 	return !x->bad;
-}
-
-void mount3_put_args(struct xdr_out *x, enum mount3_proc proc, const struct mount3_args *a)
-{
-	if (takes_path(proc))
-		xdr_put_span(x, a->path);
 }
 
 void mount3_put_res(struct xdr_out *x, enum mount3_proc proc, const struct mount3_res *r)
@@ -102,21 +51,4 @@ void mount3_put_res(struct xdr_out *x, enum mount3_proc proc, const struct mount
 	xdr_put_u32(x, r->flavors_n);
 	for (uint32_t i = 0; i < r->flavors_n; i++)
 		xdr_put_u32(x, r->flavors[i]);
-}
-
-bool mount3_get_res(struct xdr_in *x, enum mount3_proc proc, struct mount3_res *r)
-{
-	*r = (struct mount3_res){0};
-	if (gives_list(proc))
-		r->list = get_list(x, proc);
-	if (proc != MOUNT3_PROC_mnt)
-		return !x->bad;
-	r->status = xdr_get_u32(x);
-	if (r->status != MOUNT3_OK)
-		return !x->bad;
-	nfs3_get_fh(x, &r->fh);
-	r->flavors_n = xdr_get_upto(x, MOUNT3_FLAVORS_MAX);
-	for (uint32_t i = 0; i < r->flavors_n; i++)
-		r->flavors[i] = xdr_get_u32(x);
-	return !x->bad;
 }

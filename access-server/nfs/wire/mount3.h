@@ -34,14 +34,6 @@ struct mount3_res {
 MUST_CHECK bool mount3_get_args(struct xdr_in *x, enum mount3_proc proc, struct mount3_args *a);
 void mount3_put_res(struct xdr_out *x, enum mount3_proc proc, const struct mount3_res *r);
 
-void mount3_put_args(struct xdr_out *x, enum mount3_proc proc, const struct mount3_args *a);
-MUST_CHECK bool mount3_get_res(struct xdr_in *x, enum mount3_proc proc, struct mount3_res *r);
-
-/* Append an entry to a `list`. DUMP: who has mounted what. EXPORT: a directory and who may mount it:
- * `groups`, each a host or a prefix; without any, everybody may. */
-void mount3_put_mounted(struct xdr_out *x, struct span host, struct span dir);
+/* Appends an entry to the `list` of EXPORT: a directory and who may mount it: `groups`, each a host or a
+ * prefix; without any, everybody may. */
 void mount3_put_export(struct xdr_out *x, struct span dir, const struct span *groups, unsigned n);
-/* Takes the next entry from a `list`. False: there are no more. */
-bool mount3_get_mounted(struct xdr_in *x, struct span *host, struct span *dir);
-/* The same for EXPORT. Stores at most `max` groups; *n is how many there are. */
-bool mount3_get_export(struct xdr_in *x, struct span *dir, struct span *groups, unsigned max, unsigned *n);

@@ -218,9 +218,6 @@ const char *nfs3_proc_name(uint32_t proc); /* such as "getattr"; NULL: no such p
 MUST_CHECK bool nfs3_get_args(struct xdr_in *x, enum nfs3_proc proc, union nfs3_args *a);
 void nfs3_put_res(struct xdr_out *x, enum nfs3_proc proc, const struct nfs3_res *r);
 
-void nfs3_put_args(struct xdr_out *x, enum nfs3_proc proc, const union nfs3_args *a);
-MUST_CHECK bool nfs3_get_res(struct xdr_in *x, enum nfs3_proc proc, struct nfs3_res *r);
-
 /* A directory entry. READDIR has no attributes and no handle. */
 struct nfs3_entry {
 	uint64_t fileid;
@@ -234,12 +231,5 @@ bool nfs3_put_entry(struct xdr_out *x, const struct nfs3_entry *e, bool plus);
 /* Takes the next entry from `entries`. False: there are no more. */
 bool nfs3_get_entry(struct xdr_in *x, struct nfs3_entry *e, bool plus);
 
-/* Functions for record_rx_init(): they find the data of a WRITE in calls, and of a READ in replies. The
- * second one is for clients that number their calls so that the procedure can be told from it. */
+/* For record_rx_init(): finds the data of a WRITE in calls. */
 bool nfs3_look_call(void *ctx, struct span start, uint32_t *at, uint32_t *len);
-bool nfs3_look_reply(void *ctx, struct span start, uint32_t *at, uint32_t *len);
-
-static inline uint32_t nfs3_xid(uint32_t number, enum nfs3_proc proc)
-{
-	return number << 5 | proc;
-}

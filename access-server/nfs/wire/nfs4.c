@@ -3,7 +3,6 @@
 #include "access-server/nfs/wire/nfs4_types.h"
 #include "access-server/nfs/wire/rpc.h"
 
-#define TAG_BYTES_MAX 1024
 /* The first operation of version 4.2, and the last one there is, with extended attributes (RFC 8276). */
 #define OP_42 59
 #define OP_LAST 75
@@ -60,17 +59,6 @@ void nfs4_put_list4(struct xdr_out *x, const struct span *s)
 #define GET(kind, name) nfs4_get_##kind(x, &f->name);
 #define PUT(kind, name) nfs4_put_##kind(x, &f->name);
 
-const char *nfs4_op_name(uint32_t op)
-{
-	static const char *const names[OP_LAST + 1] = {
-#define P(name, number, args, ok, no) [number] = #name,
-		NFS4_OPS(P)
-#undef P
-	};
-
-	return op <= OP_LAST ? names[op] : NULL;
-}
-
 /* False: the list does not have it. */
 static bool get_args(struct xdr_in *x, uint32_t op, union nfs4_args *a)
 {
@@ -101,31 +89,7 @@ enum nfs4_status nfs4_get_op(struct xdr_in *x, uint32_t minor, uint32_t *op, uni
 	return x->bad ? NFS4_BADXDR : NFS4_OK;
 }
 
-void nfs4_put_op(struct xdr_out *x, enum nfs4_op op, const union nfs4_args *a)
-{
-	xdr_put_u32(x, op);
-	switch (op) {
-#define P(name, number, args, ok, no) \
-	case NFS4_OP_##name: { \
-		const __typeof__(a->name) *f = &a->name; \
-		(void)f; \
-		args(PUT) \
-		break; \
-	}
-		NFS4_OPS(P)
-#undef P
-	case NFS4_OP_ILLEGAL:
-		break;
-	}
-}
-
 /* --- results --- */
-
-/* Most have none unless they are OK. */
-static bool has_no(uint32_t op, enum nfs4_status status)
-{
-	return op == NFS4_OP_setattr || ((op == NFS4_OP_lock || op == NFS4_OP_lockt) && status == NFS4_DENIED);
-}
 
 void nfs4_put_res(struct xdr_out *x, struct nfs4_answer *answer, uint32_t op, const struct nfs4_res *r)
 {
@@ -140,7 +104,7 @@ void nfs4_put_res(struct xdr_out *x, struct nfs4_answer *answer, uint32_t op, co
 		if (r->status == NFS4_OK) { \
 			ok(PUT) \
 		} \
-		if (has_no(op, r->status)) { \
+		if (nfs4_has_no(op, r->status)) { \
 			no(PUT) \
 		} \
 		break; \
@@ -152,47 +116,14 @@ void nfs4_put_res(struct xdr_out *x, struct nfs4_answer *answer, uint32_t op, co
 	}
 }
 
-bool nfs4_get_res(struct xdr_in *x, uint32_t *op, struct nfs4_res *r)
-{
-	*r = (struct nfs4_res){0};
-	*op = xdr_get_u32(x);
-	r->status = xdr_get_u32(x);
-	switch (*op) {
-#define P(name, number, args, ok, no) \
-	case NFS4_OP_##name: { \
-		__typeof__(r->name) *f = &r->name; \
-		(void)f; \
-		if (r->status == NFS4_OK) { \
-			ok(GET) \
-		} \
-		if (has_no(*op, r->status)) { \
-			no(GET) \
-		} \
-		break; \
-	}
-		NFS4_OPS(P)
-#undef P
-	default:
-		break;
-	}
-	return !x->bad;
-}
-
 /* --- compounds --- */
 
 bool nfs4_get_compound(struct xdr_in *x, struct nfs4_compound *c)
 {
-	c->tag = xdr_get_span(x, TAG_BYTES_MAX);
+	c->tag = xdr_get_span(x, NFS4_TAG_BYTES_MAX);
 	c->minor = xdr_get_u32(x);
 	c->ops = xdr_get_u32(x);
 	return !x->bad;
-}
-
-void nfs4_put_compound(struct xdr_out *x, const struct nfs4_compound *c)
-{
-	xdr_put_span(x, c->tag);
-	xdr_put_u32(x, c->minor);
-	xdr_put_u32(x, c->ops);
 }
 
 void nfs4_answer_begin(struct xdr_out *x, struct nfs4_answer *a, struct span tag)
@@ -217,14 +148,6 @@ void nfs4_answer_end(struct xdr_out *x, const struct nfs4_answer *a, enum nfs4_s
 		return;
 	fill_in(x, a->status_at, last);
 	fill_in(x, a->ops_at, a->ops);
-}
-
-bool nfs4_get_answer(struct xdr_in *x, enum nfs4_status *status, uint32_t *ops)
-{
-	*status = xdr_get_u32(x);
-	(void)xdr_get_span(x, TAG_BYTES_MAX);
-	*ops = xdr_get_u32(x);
-	return !x->bad;
 }
 
 /* --- where bulk data begins --- */

@@ -276,14 +276,18 @@ struct nfs4_res {
 	};
 };
 
+/* Whether a result has the fields of its list `no`. Most have none unless they are OK. */
+static inline bool nfs4_has_no(uint32_t op, enum nfs4_status status)
+{
+	return op == NFS4_OP_setattr || ((op == NFS4_OP_lock || op == NFS4_OP_lockt) && status == NFS4_DENIED);
+}
+
+#define NFS4_TAG_BYTES_MAX 1024
+
 struct nfs4_compound {
 	struct span tag;          /* comes back in the answer */
 	uint32_t minor, ops;      /* ops: how many follow */
 };
-
-const char *nfs4_op_name(uint32_t op); /* NULL: not one of the list */
-
-/* --- server --- */
 
 MUST_CHECK bool nfs4_get_compound(struct xdr_in *x, struct nfs4_compound *c);
 /* The next operation. Not OK: the compound ends with this status as the operation's, and its number is *op:
@@ -297,14 +301,6 @@ struct nfs4_answer {
 void nfs4_answer_begin(struct xdr_out *x, struct nfs4_answer *a, struct span tag);
 void nfs4_put_res(struct xdr_out *x, struct nfs4_answer *a, uint32_t op, const struct nfs4_res *r);
 void nfs4_answer_end(struct xdr_out *x, const struct nfs4_answer *a, enum nfs4_status last);
-
-/* --- client --- */
-
-void nfs4_put_compound(struct xdr_out *x, const struct nfs4_compound *c);
-void nfs4_put_op(struct xdr_out *x, enum nfs4_op op, const union nfs4_args *a);
-/* Status of the compound, and how many results follow. */
-MUST_CHECK bool nfs4_get_answer(struct xdr_in *x, enum nfs4_status *status, uint32_t *ops);
-MUST_CHECK bool nfs4_get_res(struct xdr_in *x, uint32_t *op, struct nfs4_res *r);
 
 struct nfs4_entry {
 	uint64_t cookie;

@@ -5,6 +5,7 @@
 
 #include "common/base/random.h"
 #include "tests/lab/kernel_io/handle.h"
+#include "tests/support/chance.h"
 
 #define KIB 1024u
 #define MIB (KIB * KIB)

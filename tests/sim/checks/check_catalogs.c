@@ -4,6 +4,7 @@
 
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/support/kv_seek.h"
 
 /* Kept aside: one letter alone is the catalog's head, which is written with a batch and not with an
  * entry; above the letters is what belongs to the voter itself. */

@@ -5,6 +5,7 @@
 
 #include "cli/rescue/private.h"
 #include "common/base/mem.h"
+#include "tests/support/image_memory.h"
 
 #define DISKS_MAX 8
 

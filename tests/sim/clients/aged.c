@@ -9,6 +9,7 @@
 #include "common/wire/ioctls.h"
 #include "hint-server/catalog/catalog.h"
 #include "tests/sim/scenarios/stage.h"
+#include "tests/support/chance.h"
 
 #define MIB (1u << 20)
 #define MIB_PAGES (MIB / PAGE_BYTES)

@@ -11,6 +11,7 @@
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_refused.h"
 #include "tests/sim/clients/images.h"
+#include "tests/support/nfs_codec.h"
 
 #define LISTING_BYTES (16u << 10)
 #define LEASE_AT_LEAST (28 * NSEC_SEC) /* by a clock that is fast */

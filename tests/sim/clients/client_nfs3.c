@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "tests/sim/clients/client.h"
+#include "tests/support/nfs_codec.h"
 
 #define AGAIN_AFTER NSEC_SEC /* after JUKEBOX; Linux takes 5 s */
 

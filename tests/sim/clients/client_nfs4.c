@@ -5,6 +5,7 @@
 #include "access-server/nfs/wire/nfs4_attrs.h"
 #include "common/base/bytes.h"
 #include "tests/sim/clients/client.h"
+#include "tests/support/nfs_codec.h"
 
 struct step {
 	enum nfs4_op op;

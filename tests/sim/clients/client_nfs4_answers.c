@@ -6,6 +6,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "tests/sim/clients/client.h"
+#include "tests/support/nfs_codec.h"
 
 #define AGAIN_AFTER (100 * NSEC_MSEC) /* after DELAY, and while a lock is held by others */
 

@@ -5,6 +5,7 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/scenarios/stage.h"
+#include "tests/support/chance.h"
 
 #define SET_TIMES_BELOW 100000 /* nanoseconds: calls set such times, clocks give later ones */
 #define WRITE_BYTES 512

@@ -1,6 +1,7 @@
 #include "tests/sim/faults/hostile.h"
 
 #include "common/wire/msg.h"
+#include "tests/support/chance.h"
 
 /* --- numbers --- */
 

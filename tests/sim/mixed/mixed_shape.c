@@ -2,6 +2,7 @@
 #include "tests/sim/mixed/mixed.h"
 
 #include "tests/sim/operators/shapes.h"
+#include "tests/support/chance.h"
 
 #define HAS(s, name) (((s)->features & FEATURE(name)) != 0)
 

@@ -7,6 +7,7 @@
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/scenarios/stage.h"
 #include "tests/sim/clients/tenants.h"
+#include "tests/support/chance.h"
 
 #define FROM_SEED 7400000 /* lower seeds keep their shapes: seeds.txt has some */
 #define REMOVAL_MAX (60 * NSEC_SEC)

@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/support/image_memory.h"
 
 #define PATIENCE (20 * NSEC_SEC)
 #define FOR_EACH_NODE(c, n, of) \

@@ -5,6 +5,7 @@
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/run.h"
 #include "tests/sim/scenarios/stage.h"
+#include "tests/support/chance.h"
 
 #define SMALL_FROM_SEED 7000000 /* lower seeds keep their shapes: seeds.txt has some */
 #define CORES_MAX 3

@@ -35,6 +35,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #define FILES_MAX 8
 #define GAP_MAX (256u << 10)

@@ -5,6 +5,7 @@
 #include "common/wire/senders.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/simlink.h"
+#include "tests/support/chance.h"
 
 struct packet {
 	struct node_event ev;   /* first */

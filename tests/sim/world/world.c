@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/support/chance.h"
 
 void world_init(struct world *w, uint64_t seed, enum world_tracing tracing)
 {

@@ -3,6 +3,7 @@
 
 #include "common/base/hash.h"
 #include "hint-server/catalog/catalog_image.h"
+#include "tests/support/image_memory.h"
 
 static struct catalog_image im;
 static uint8_t *bytes;

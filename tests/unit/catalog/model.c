@@ -2,6 +2,7 @@
 #include "tests/unit/catalog/model.h"
 
 #include "common/base/random.h"
+#include "tests/support/kv_seek.h"
 #include "tests/unit/catalog/world.h"
 
 #include <criterion/parameterized.h>

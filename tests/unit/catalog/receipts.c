@@ -2,6 +2,7 @@
 #include "common/wire/receipt.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "hint-server/catalog/projects.h"
+#include "tests/support/image_memory.h"
 #include "tests/unit/catalog/world.h"
 
 #define CORE 1

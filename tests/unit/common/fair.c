@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #define KIB 1024u
 #define MIB (1024 * KIB)

@@ -3,6 +3,8 @@
 
 #include "common/base/mem.h"
 #include "common/base/random.h"
+#include "tests/support/chance.h"
+#include "tests/support/kv_seek.h"
 
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>

@@ -7,6 +7,7 @@
 #include "common/base/hash.h"
 #include "common/base/random.h"
 #include "common/net/rx.h"
+#include "tests/support/chance.h"
 
 #define KIB 1024u
 #define MIB (1024 * KIB)

@@ -3,6 +3,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #include <criterion/criterion.h>
 

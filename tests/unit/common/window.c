@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #define MBIT (1000000u / 8)
 #define SENDERS_MAX 12

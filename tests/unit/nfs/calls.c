@@ -4,6 +4,7 @@
 
 #include "access-server/nfs/shared.h"
 #include "common/base/mem.h"
+#include "tests/support/nfs_codec.h"
 
 struct nfs *server;
 uint8_t calls_from = 1;

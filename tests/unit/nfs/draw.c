@@ -1,6 +1,7 @@
 #include "tests/unit/nfs/draw.h"
 
 #include "access-server/nfs/wire/rpc.h"
+#include "tests/support/chance.h"
 
 #define BYTES 4096
 #define DATA3_BYTES 1500

@@ -2,6 +2,7 @@
 #include "access-server/nfs/wire/mount3.h"
 #include "access-server/nfs/wire/nlm4.h"
 #include "access-server/nfs/wire/portmap.h"
+#include "tests/support/nfs_codec.h"
 
 #include <criterion/criterion.h>
 

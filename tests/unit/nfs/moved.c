@@ -3,6 +3,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "tests/support/nfs_codec.h"
 #include "tests/unit/run_until.h"
 
 #include <arpa/inet.h>

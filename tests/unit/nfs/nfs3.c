@@ -1,5 +1,6 @@
 #include "access-server/nfs/wire/wire.h"
 #include "common/base/mem.h"
+#include "tests/support/nfs_codec.h"
 #include "tests/unit/nfs/draw.h"
 
 #include <criterion/criterion.h>

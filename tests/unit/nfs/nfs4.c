@@ -2,6 +2,7 @@
 
 #include "access-server/nfs/wire/rpc.h"
 #include "common/base/mem.h"
+#include "tests/support/nfs_codec.h"
 #include "tests/unit/nfs/draw.h"
 
 #include <criterion/criterion.h>

@@ -4,6 +4,7 @@
 #include "access-server/nfs/wire/rpc.h"
 #include "common/base/mem.h"
 #include "common/base/random.h"
+#include "tests/support/nfs_codec.h"
 
 #include <criterion/criterion.h>
 

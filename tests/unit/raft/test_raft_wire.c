@@ -6,6 +6,7 @@
 #include "common/base/random.h"
 #include "hint-server/raft/raft_change.h"
 #include "hint-server/raft/raft_wire.h"
+#include "tests/support/chance.h"
 
 static struct raft_message out;
 

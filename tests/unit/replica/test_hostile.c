@@ -3,6 +3,7 @@
 #include "tests/unit/replica/rig.h"
 
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #define MESSAGES 20000
 #define SPAN_MAX 8192

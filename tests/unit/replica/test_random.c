@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/random.h"
+#include "tests/support/chance.h"
 
 #define BLOCKS 3
 #define STEPS 150

@@ -1,5 +1,6 @@
 /* Recovery and repair: installs, lists and the closing of the past (traps A1, A5, B2). */
 #include "core-server/replica/bugs.h"
+#include "tests/support/kv_seek.h"
 #include "tests/unit/replica/rig.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "core-server/store/state.h"
+#include "tests/support/kv_seek.h"
 #include "tests/unit/store/rig.h"
 
 #define FILE 42

@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "tests/sim/clients/client_tree.h"
 #include "tests/sim/scenarios/scenarios.h"
+#include "tests/support/chance.h"
 
 #define ROUNDS 3
 #define CALLS 80 /* in a round, at most */
