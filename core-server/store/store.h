@@ -254,11 +254,11 @@ struct store_read {
 	void (*done)(struct store_read *r);
 	int result;             /* 0; ERR_CORRUPT with bad_page: it cannot be read, or fails its checksum; */
 	uint32_t bad_page;      /* -EAGAIN: no buffer for the data, try again; -EIO: the store failed */
-	void *backend[8];
+	void *backend[9];
 };
 void store_read(struct store *s, struct store_read *r);
-/* True if that read, which has not ended, takes turns with others, and the disk works through them as fast as a
- * healthy one that has to seek. */
+/* True if that read, which has not ended, takes turns with others, and the disk works through them. For a
+ * program's read it has to be as fast as a healthy one that seeks. */
 bool store_read_progresses(const struct store *s, const struct store_read *r);
 
 /* --- space --- */

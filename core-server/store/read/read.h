@@ -9,6 +9,7 @@ struct reads {
 	uint64_t bytes[PRIORITIES]; /* being read, of those that were in the queue */
 	uint64_t withheld;         /* of the window, because the disk is slow */
 	nsec_t ended[2];           /* when the last two of their pieces did, the last one first */
+	nsec_t served;             /* ... and the last one that was not for a copy */
 	nsec_t waited_at;          /* of the last read that somebody waited for; 0: none yet */
 	struct reading *readings;  /* begun, and not answered */
 	struct scrub *scrub;

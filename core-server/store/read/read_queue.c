@@ -9,11 +9,14 @@
 
 #define READ_LEAST_SHARE 64u /* of the whole window */
 #define PIECE_MAY_TAKE (50 * NSEC_MSEC)
+#define PROGRAM_STALLS (250 * NSEC_MSEC)
+#define COPY_STALLS (2 * NSEC_SEC)
 
 struct queued_read {         /* in store_read.backend */
 	struct fair_item turn;
 	struct reading *reading; /* NULL: it has not begun */
-	uint64_t bytes;      /* counted in reads.bytes until its end, if it needs no disk */
+	nsec_t last;         /* when a piece of it last began or ended */
+	uint32_t bytes;      /* counted in reads.bytes until its end, if it needs no disk */
 	enum priority priority;
 	bool hurried;
 };
@@ -60,7 +63,8 @@ static void serve(struct store *s, struct store_read *r)
 	if (w->reading)
 		cost = cost_of(s, read_submit_next(w->reading, &last));
 	else
-		cost = w->bytes = cost_of(s, r->len);
+		cost = w->bytes = (uint32_t)cost_of(s, r->len);
+	w->last = s->config.now(s->config.ctx);
 	q->bytes[w->priority] += cost;
 	fair_served(&q->queue, &w->turn, cost);
 	if (last && w->turn.flow)
@@ -84,10 +88,22 @@ static bool takes_turns(const struct store *s, const struct store_read *r)
 	return !r->sums_only && (r->background || r->len > s->config.large_bytes);
 }
 
+static bool is_copy(const struct store_read *r)
+{
+	return r->background || r->wanted;
+}
+
+/* A program is better off at another replica if this disk is sick, or busy with copies, or if a piece hangs. */
 bool store_read_progresses(const struct store *s, const struct store_read *r)
 {
-	return takes_turns(s, r) && s->reads.ended[1] &&
-	       s->config.now(s->config.ctx) - s->reads.ended[1] <= 2 * PIECE_MAY_TAKE;
+	const struct queued_read *w = (const void *)r->backend;
+	const struct reads *q = &s->reads;
+	const nsec_t now = s->config.now(s->config.ctx), stalls = is_copy(r) ? COPY_STALLS : PROGRAM_STALLS;
+
+	if (!takes_turns(s, r) || (!w->turn.flow && now - w->last > stalls))
+		return false;
+	return is_copy(r) ? now - q->ended[0] <= stalls
+	                  : now - q->ended[1] <= 2 * PIECE_MAY_TAKE && now - q->served <= stalls;
 }
 
 void store_read(struct store *s, struct store_read *r)
@@ -114,7 +130,8 @@ void read_queue_piece_done(struct store *s, struct store_read *r, uint64_t bytes
 	const uint64_t least = cost_of(s, 0), whole = s->config.window_bytes;
 
 	q->ended[1] = q->ended[0];
-	q->ended[0] = s->config.now(s->config.ctx);
+	q->ended[0] = queued_of(r)->last = s->config.now(s->config.ctx);
+	q->served = is_copy(r) ? q->served : q->ended[0];
 	if (took <= PIECE_MAY_TAKE)
 		q->withheld -= MIN(q->withheld, least / 4);
 	else if (whole > 2 * least)

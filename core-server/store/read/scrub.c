@@ -127,6 +127,8 @@ static void on_scrub_read(struct store_read *r)
 		return;
 	}
 	sc->suspected = r->result == -EAGAIN;
+	if (r->result == ERR_CORRUPT && (!r->keep || r->at.damaged))
+		strays_skip(&sc->strays, &sc->suspect.key, r->at.damaged);
 	step_ends(sc, r->result ? r->result : -EINPROGRESS);
 }
 
@@ -152,9 +154,9 @@ static void on_strays_read(struct strays *t)
 
 static void read_strays(struct scrub *sc)
 {
-	const struct scrub_step shared = {step_shared.pages, sc->runs};
+	const uint32_t pages = disk_is_shared(sc->store, sc->began) ? step_shared.pages : step_alone.pages;
 
-	if (!strays_read(sc->store, &sc->strays, disk_is_shared(sc->store, sc->began) ? shared : step_alone))
+	if (!strays_read(sc->store, &sc->strays, (struct scrub_step){pages, sc->runs}))
 		step_ends_later(sc, -EINPROGRESS);
 }
 

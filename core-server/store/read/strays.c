@@ -104,14 +104,21 @@ bool strays_read(struct store *s, struct strays *t, struct scrub_step step)
 
 bool strays_suspect(struct strays *t, struct stray *out)
 {
-	while (t->judged < t->read)
-		if (t->v[t->judged++].suspect) {
-			*out = t->v[t->judged - 1];
+	while (t->judged < t->read) {
+		*out = t->v[t->judged++];
+		if (out->suspect && !out->skipped)
 			return true;
-		}
+	}
 	if (t->n > 0 && t->read == t->n)
 		strays_free(t);
 	return false;
+}
+
+void strays_skip(struct strays *t, const struct block_key *key, bool retained_too)
+{
+	for (struct stray *p = t->v + t->judged; p < t->v + t->n; p++)
+		if (p->key.file == key->file && p->key.block == key->block)
+			p->skipped |= retained_too || !p->keep;
 }
 
 void strays_free(struct strays *t)

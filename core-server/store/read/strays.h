@@ -14,7 +14,7 @@ struct stray {
 	uint64_t sum;
 	uint32_t loc;
 	uint16_t page;
-	bool suspect;
+	bool suspect, skipped;
 };
 
 struct strays {
@@ -35,4 +35,5 @@ void strays_note(struct strays *t, const struct blk *b, struct table_id id, cons
 bool strays_read(struct store *s, struct strays *t, struct scrub_step step);
 /* The next page that was read and failed. False: there is none. After the last, all are forgotten. */
 bool strays_suspect(struct strays *t, struct stray *out);
+void strays_skip(struct strays *t, const struct block_key *key, bool retained_too); /* no further suspects */
 void strays_free(struct strays *t);

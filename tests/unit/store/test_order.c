@@ -344,6 +344,54 @@ Test(store_order, a_commit_does_not_wait_behind_the_seeks_of_large_reads)
 	finish(&backup);
 }
 
+/* Whether a read of scattered pages counts as progressing 450 ms after it was asked for. */
+static bool progresses(nsec_t seek, bool copy, bool behind_copy)
+{
+	const struct store_config usual = {.journal_bytes = 32 * MIB, .cache_bytes = 16 * MIB};
+	struct store_read ahead = {.file = 2, .block_shift = SHIFT, .len = BLOCK_BYTES, .background = true};
+	struct store_read r = {.file = 2, .block = 1, .block_shift = SHIFT, .len = BLOCK_BYTES,
+	                       .background = copy};
+	bool told;
+
+	start_with(&usual, &(struct sim_disk_faults){0});
+	scatter(2);
+	rig_sleep(&rig, 10 * NSEC_SEC);
+	sim_disk_set_faults(rig.disk, &(struct sim_disk_faults){.serial = true, .read_ns = seek});
+	if (behind_copy)
+		rig_read_begin(&rig, &ahead);
+	rig_read_begin(&rig, &r);
+	rig_sleep(&rig, 450 * MS);
+	told = store_read_progresses(rig.store, &r);
+	rig_close(&rig);
+	return told;
+}
+
+Test(store_order, a_read_progresses_on_a_disk_that_seeks)
+{
+	cr_assert(progresses(10 * MS, false, false));
+}
+
+/* P6 */
+Test(store_order, but_not_on_a_sick_one)
+{
+	cr_assert_not(progresses(200 * MS, false, false));
+}
+
+Test(store_order, nor_behind_a_copy)
+{
+	cr_assert_not(progresses(10 * MS, false, true));
+}
+
+Test(store_order, a_copy_progresses_on_a_sick_disk)
+{
+	cr_assert(progresses(200 * MS, true, false));
+}
+
+Test(store_order, but_not_on_one_that_hangs)
+{
+	cr_assert_not(progresses(100 * NSEC_SEC, true, false));
+}
+
 /* B14: the background's share would make it take a minute. */
 Test(store_order, a_checkpoint_does_not_wait_long_for_a_read_of_the_background)
 {

@@ -29,7 +29,7 @@ static unsigned hours; /* snapshots of COLD */
 /* One pass, driven as the replica does it. */
 static struct {
 	bool on, reading;
-	unsigned good, bad;
+	unsigned good, bad, bad_live;
 	uint32_t bad_page;
 } scrub;
 
@@ -39,6 +39,7 @@ static void on_step(void *ctx UNUSED, int rc, file_id_t file, uint64_t block UNU
 	scrub.on = rc != -ENOENT;
 	scrub.good += rc == 0 && file == COLD;
 	scrub.bad += rc == ERR_CORRUPT;
+	scrub.bad_live += rc == ERR_CORRUPT && !store_scrub_bad(rig.store).keep;
 	scrub.bad_page = rc == ERR_CORRUPT ? bad_page : scrub.bad_page;
 }
 
@@ -284,25 +285,41 @@ Test(store_scrub, keeps_its_rate_where_live_pages_are_scattered_too)
 	keeps_its_rate();
 }
 
-static bool is_any(void *ctx, const uint8_t *bytes UNUSED)
+static bool is_each_50th(void *ctx, const uint8_t *bytes UNUSED)
 {
-	return ++*(unsigned *)ctx % 100 == 0;
+	return ++*(int *)ctx > 0 && *(int *)ctx % 50 == 0;
 }
 
-/* Live and retained ones, which have rotted or cannot be read. The data file has no other pages. */
-Test(store_scrub, finds_each_bad_one_among_scattered_pages)
+/* Of those that lie behind the first pages of the data file. Some rot, and others cannot be read. */
+static unsigned spoil_behind(int pages)
 {
-	unsigned seen = 0, bad;
+	const unsigned rotten = sim_disk_rot_if(rig.disk, "data", is_each_50th, &(int){-pages});
 
+	return rotten + sim_disk_break_if(rig.disk, "data", is_each_50th, &(int){-pages - 25});
+}
+
+Test(store_scrub, finds_each_bad_retained_page)
+{
+	unsigned bad;
+
+	fill(&(struct sim_disk_faults){0});
+	age();
+	bad = spoil_behind(BLOCKS * BLOCK_PAGES);
+	for (scrub.on = true; scrub.on;)
+		pass_time();
+	cr_assert(bad > 40 && scrub.bad == bad, "%u of %u", scrub.bad, bad);
+}
+
+/* A repair compares all of them. */
+Test(store_scrub, finds_one_bad_live_page_of_a_fragmented_block)
+{
 	scatter_live_pages();
 	fill(&(struct sim_disk_faults){0});
 	age();
-	bad = sim_disk_rot_if(rig.disk, "data", is_any, &seen);
-	seen = 50;
-	bad += sim_disk_break_if(rig.disk, "data", is_any, &seen);
+	cr_assert_gt(spoil_behind(BLOCKS * BLOCK_PAGES), 40);
 	for (scrub.on = true; scrub.on;)
 		pass_time();
-	cr_assert(bad > 100 && scrub.bad == bad, "%u of %u", scrub.bad, bad);
+	cr_assert_eq(scrub.bad_live, BLOCKS);
 }
 
 /* Their places hold other bytes by the time that they are read. */
