@@ -59,6 +59,11 @@ tsan: deps
 	@cmake --build $(TSAN) -j $(JOBS) --target thread_tests distcloud-access distcloud-core \
 		distcloud-hint distcloud
 
+# Formats the C files that clang-format checks: all but those in tests/tidy/unformatted.txt.
+.PHONY: format
+format:
+	@tests/tidy/format.py . --write
+
 # After an edit: rules of the source, unit tests, half a minute of new seeds, a small cluster.
 check: build
 	@mkdir -p $(ALL)

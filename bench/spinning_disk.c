@@ -69,8 +69,11 @@ static int write_file(const char *path UNUSED, const char *from, size_t size, of
 
 int main(int argc, char **argv)
 {
-	static const struct fuse_operations ops = {.getattr = get_attr, .chmod = set_mode, .open = open_file,
-	                                           .read = read_file, .write = write_file};
+	static const struct fuse_operations ops = {.getattr = get_attr,
+	                                           .chmod = set_mode,
+	                                           .open = open_file,
+	                                           .read = read_file,
+	                                           .write = write_file};
 	char one_thread[] = "-s", foreground[] = "-f";
 	char *words[] = {argv[0], one_thread, foreground, argv[argc - 1], NULL};
 

@@ -41,8 +41,8 @@ static bool cores_are_known(const json_t *servers, char lack[LACK_BYTES])
 
 	json_array_foreach(servers, i, s)
 		if (stores(s) && ctl_server_runs(s) && ctl_number(s, "total") == 0)
-			return lacks(lack, "core server %" PRIu64 "%s is not heard yet",
-			             ctl_number(s, "id"), ctl_place(s));
+			return lacks(lack, "core server %" PRIu64 "%s is not heard yet", ctl_number(s, "id"),
+			             ctl_place(s));
 	return true;
 }
 
@@ -109,8 +109,10 @@ static bool answers(struct ctl *c, const struct config *access, char lack[LACK_B
 	bool does;
 
 	if (serving_until(access->directory) <= clock_boottime())
-		return lacks(lack, "access server %" PRIu32 " does not run, or reaches no majority of "
-		                   "the voters", access->id);
+		return lacks(lack,
+		             "access server %" PRIu32 " does not run, or reaches no majority of "
+		             "the voters",
+		             access->id);
 	status = ctl_get_status(c);
 	if (!status)
 		return ask_blames_cert(ask_reason(c->ask)) || lacks(lack, "the leader does not answer");
@@ -172,7 +174,8 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 		puts("the datastore answers");
 	else
 		printf("the datastore does not answer after %g s: %s; see distcloud status, and then start "
-		       "the guests by hand\n", (double)limit / NSEC_SEC, lack);
+		       "the guests by hand\n",
+		       (double)limit / NSEC_SEC, lack);
 	json_decref(o);
 	return code == CTL_OK && !ready ? CTL_DEGRADED : code;
 }
@@ -181,8 +184,8 @@ const struct command command_wait = {
 	.words = "wait",
 	.summary = "until the datastore answers on this machine, as guests do at boot",
 	.help = "usage: distcloud [--timeout TIME] wait\n\n"
-	        "Waits until this machine's access server reaches a majority of the voters, and enough core\n"
-	        "servers run for guests to read and commit. distcloud-wait.service runs this at boot, before\n"
-	        "Proxmox VE and libvirt start guests. Exit code 1 if the time is over first.\n",
+		"Waits until this machine's access server reaches a majority of the voters, and enough core\n"
+		"servers run for guests to read and commit. distcloud-wait.service runs this at boot, before\n"
+		"Proxmox VE and libvirt start guests. Exit code 1 if the time is over first.\n",
 	.run = ctl_wait,
 };

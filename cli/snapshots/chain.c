@@ -190,9 +190,9 @@ static void step(struct walk *w, struct chain *out)
 	h.knows_parent &= !w->header.parent.written; /* qemu-img rebase may have given it another */
 	why = fault(w, path, fd, &h);
 	if (why)
-		out->broken = mem_printf("%s, the backing file of %s, %s%s", shown(path, NULL),
-		                         shown(w->path, NULL), why,
-		                         fd < 0 && fd != -ENOENT && fd != -EMEDIUMTYPE ? err_text(fd) : "");
+		out->broken =
+			mem_printf("%s, the backing file of %s, %s%s", shown(path, NULL), shown(w->path, NULL),
+		                   why, fd < 0 && fd != -ENOENT && fd != -EMEDIUMTYPE ? err_text(fd) : "");
 	else if (fd < 0)
 		out->missing = mem_printf("%s", path);
 	shut(fd);

@@ -9,7 +9,7 @@
 /* What a check has found; both NULL: the chain is whole. */
 struct chain {
 	char *missing; /* the path of the first file that is not there. Nothing is known of older ones */
-	char *broken;  /* a sentence, escaped */
+	char *broken; /* a sentence, escaped */
 };
 
 /* Of the export at `path`, which need not exist yet, with that backing file. All three are silent. */

@@ -83,6 +83,7 @@ void export_print_orphans(const struct place *p, const json_t *orphans)
 		const char *path = shown(p->dir, ctl_text(one, "name")), *name = ctl_text(one, "snapshot");
 
 		printf("last export: %s was deleted or replaced, and no schedule deletes its snapshot %s; "
-		       "distcloud snapshot delete %s %s frees that\n", path, name, path, name);
+		       "distcloud snapshot delete %s %s frees that\n",
+		       path, name, path, name);
 	}
 }

@@ -140,9 +140,10 @@ static enum header_format format_of(struct span s)
 
 void header_parse(struct span start, struct header *out)
 {
-	static bool (*const parse[])(struct span, struct header *) = {
-		[FORMAT_QCOW] = parse_qcow, [FORMAT_QCOW2] = parse_qcow2, [FORMAT_QED] = parse_qed,
-		[FORMAT_VMDK] = parse_vmdk};
+	static bool (*const parse[])(struct span, struct header *) = {[FORMAT_QCOW] = parse_qcow,
+	                                                              [FORMAT_QCOW2] = parse_qcow2,
+	                                                              [FORMAT_QED] = parse_qed,
+	                                                              [FORMAT_VMDK] = parse_vmdk};
 	const enum header_format format = format_of(start);
 
 	*out = (struct header){.format = format};

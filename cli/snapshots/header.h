@@ -18,10 +18,10 @@ struct header {
 	/* Of qcow2: */
 	unsigned bits, refcount_order;
 	uint64_t size, refcount_table, refcount_clusters;
-	bool corrupt;          /* QEMU has marked it so */
+	bool corrupt; /* QEMU has marked it so */
 	bool backing_is_qcow2;
-	bool labelled;         /* it is an export */
-	bool knows_parent;     /* not an export of 0.3.0 */
+	bool labelled; /* it is an export */
+	bool knows_parent; /* not an export of 0.3.0 */
 	struct qcow2_label label;
 	struct qcow2_parent parent;
 };

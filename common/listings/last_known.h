@@ -17,9 +17,9 @@
 enum known_flag {
 	KNOWN_HELD = 1,    /* `server` has the exclusive lease, and may have closed the file since */
 	KNOWN_OPEN = 2,    /* that server says so, or somebody has a lock. Other readers are not known */
-	KNOWN_OLD = 4,     /* its writer does not answer or is gone: size and times may be any since it began */
+	KNOWN_OLD = 4, /* its writer does not answer or is gone: size and times may be any since it began */
 	KNOWN_UNCLEAN = 8, /* the next stat or read recovers it */
-	KNOWN_WAITS = 16,  /* ... after its home has come back, or after a takeover */
+	KNOWN_WAITS = 16, /* ... after its home has come back, or after a takeover */
 	KNOWN_SNAPSHOT = 32,
 	KNOWN_CLONE = 64,
 	KNOWN_DAMAGED = 128,
@@ -29,9 +29,9 @@ enum known_flag {
 struct last_known {
 	uint64_t ino, size, used, mtime, ctime; /* in bytes, and in ns since 1970 */
 	uint32_t mode, uid, gid, flags;
-	uint32_t server;   /* the access server that holds it, held it when it failed, or has a lock; or 0 */
-	struct span name;  /* the path below the one that was asked for; empty for that one itself */
-	struct span host;  /* the machine of `server` */
+	uint32_t server; /* the access server that holds it, held it when it failed, or has a lock; or 0 */
+	struct span name; /* the path below the one that was asked for; empty for that one itself */
+	struct span host; /* the machine of `server` */
 	struct span value; /* of the extended attribute that was asked for; empty if absent or too long */
 };
 

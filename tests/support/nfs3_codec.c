@@ -12,8 +12,7 @@ void nfs3_put_args(struct xdr_out *x, enum nfs3_proc proc, const union nfs3_args
 #define P(name, number, args, ok, no) \
 	case NFS3_PROC_##name: { \
 		const __typeof__(a->name) *f = &a->name; \
-		args(PUT) \
-		break; \
+		args(PUT) break; \
 	}
 		NFS3_PROCS(P)
 #undef P

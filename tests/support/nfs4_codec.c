@@ -24,8 +24,7 @@ void nfs4_put_op(struct xdr_out *x, enum nfs4_op op, const union nfs4_args *a)
 	case NFS4_OP_##name: { \
 		const __typeof__(a->name) *f = &a->name; \
 		(void)f; \
-		args(PUT) \
-		break; \
+		args(PUT) break; \
 	}
 		NFS4_OPS(P)
 #undef P

@@ -94,8 +94,8 @@ bool replica_knows_stamps(const struct replica *r)
 	return r->env->levels.cluster >= LEVEL_SNAPSHOTS || PLANTED(REPLICA_BUG_STAMPS_TOO_EARLY);
 }
 
-enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
-                          bool serves_fenced, struct file_state **out)
+enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch, bool serves_fenced,
+                          struct file_state **out)
 {
 	struct file_state *f;
 	enum status s;

@@ -35,8 +35,11 @@ void strays_note(struct strays *t, const struct blk *b, struct table_id id, cons
 			t->max += MIN(t->max, STRAYS_MAX / 8) + LEAF_PAGES;
 			t->v = mem_resize(t->v, t->max, sizeof(*t->v));
 		}
-		t->v[t->n++] = (struct stray){.key = b->key, .keep = id.keep, .sum = l->sum[i],
-		                              .loc = l->loc[i], .page = (uint16_t)(id.leaf * LEAF_PAGES + i),
+		t->v[t->n++] = (struct stray){.key = b->key,
+		                              .keep = id.keep,
+		                              .sum = l->sum[i],
+		                              .loc = l->loc[i],
+		                              .page = (uint16_t)(id.leaf * LEAF_PAGES + i),
 		                              .suspect = true};
 	}
 }
@@ -90,8 +93,8 @@ bool strays_read(struct store *s, struct strays *t, struct scrub_step step)
 	}
 	t->buffer = iobuf_new_reserve(step.pages * PAGE_BYTES);
 	t->runs = mem_resize(t->runs, step.runs, sizeof(*t->runs));
-	for (uint32_t at = 0; t->reading < step.runs && at < step.pages && t->read < t->n &&
-	                      loc_real(t->v[t->read].loc);) {
+	for (uint32_t at = 0;
+	     t->reading < step.runs && at < step.pages && t->read < t->n && loc_real(t->v[t->read].loc);) {
 		struct stray_run *run = &t->runs[t->reading++];
 		const uint32_t pages = next_run(t, run, step.pages - at);
 

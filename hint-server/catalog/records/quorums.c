@@ -46,8 +46,8 @@ void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list)
 	if (list == before)
 		return;
 	for (unsigned s = 0; s < REPLICAS; s++) {
-		const int more = quorums_depend_on(list, sites, sites[s]) -
-		                 quorums_depend_on(before, sites, sites[s]);
+		const int more =
+			quorums_depend_on(list, sites, sites[s]) - quorums_depend_on(before, sites, sites[s]);
 
 		if (more && slots_first_in_site(sites, s))
 			count_alone(c, sites[s], more);

@@ -51,8 +51,9 @@ static void add_users(struct hint *h, const struct catalog_inode *i, struct last
 static struct last_known known_of(struct hint *h, const struct catalog_inode *i)
 {
 	const struct msg_r_inode *f = &i->fields;
-	struct last_known k = {f->ino, f->size, inode_pages_shown(f) * PAGE_BYTES, f->mtime, f->ctime,
-	                       f->mode, f->uid, f->gid, .flags = i->damaged ? KNOWN_DAMAGED : 0};
+	struct last_known k = {f->ino,   f->size,  inode_pages_shown(f) * PAGE_BYTES,
+	                       f->mtime, f->ctime, f->mode,
+	                       f->uid,   f->gid,   .flags = i->damaged ? KNOWN_DAMAGED : 0};
 
 	if (f->sharing & SHARING_SNAPSHOT)
 		k.flags |= KNOWN_SNAPSHOT;
@@ -243,10 +244,13 @@ bool last_known_run(struct hint *h, struct request *r)
 		hint_wake(h, r->attr_since + WRITERS_ANSWER_WITHIN);
 		return false;
 	}
-	reply.r_bytes = (struct msg_r_bytes){
-		.status = STATUS_OK, .session = q->session, .slot = q->slot, .seq = q->seq,
-		.next = r->known->more,
-		.bytes = {(const uint8_t *)r->known, KNOWN_CURSOR_BYTES + r->known->len}};
+	reply.r_bytes =
+		(struct msg_r_bytes){.status = STATUS_OK,
+	                             .session = q->session,
+	                             .slot = q->slot,
+	                             .seq = q->seq,
+	                             .next = r->known->more,
+	                             .bytes = {(const uint8_t *)r->known, KNOWN_CURSOR_BYTES + r->known->len}};
 	request_finish(h, r, &reply);
 	return true;
 }

@@ -91,8 +91,12 @@ static void write_pages(struct aged *a, uint32_t first, uint32_t pages)
 
 	for (uint32_t i = 0; i < pages; i++)
 		fill_page(a, first + i, a->hours, data->data + (size_t)i * PAGE_BYTES);
-	run(a, (struct vol_req){.op = VOL_WRITE, .ino = a->ino, .handle = a->handle, .off = first * PAGE_BYTES,
-	                        .len = pages * PAGE_BYTES, .data = {data, 0, pages * PAGE_BYTES}});
+	run(a, (struct vol_req){.op = VOL_WRITE,
+	                        .ino = a->ino,
+	                        .handle = a->handle,
+	                        .off = first * PAGE_BYTES,
+	                        .len = pages * PAGE_BYTES,
+	                        .data = {data, 0, pages * PAGE_BYTES}});
 	iobuf_put(data);
 }
 
@@ -109,8 +113,11 @@ struct aged *aged_new(struct node *n, uint32_t bytes)
 	a->n = n;
 	a->pages = bytes / PAGE_BYTES;
 	a->written = mem_new_array(a->pages, sizeof(*a->written));
-	made = run(a, (struct vol_req){.op = VOL_CREATE, .ino = FILE_ROOT, .name = name_of(a, 0),
-	                               .mode = S_IFREG | 0644, .flags = VOL_F_EXCL});
+	made = run(a, (struct vol_req){.op = VOL_CREATE,
+	                               .ino = FILE_ROOT,
+	                               .name = name_of(a, 0),
+	                               .mode = S_IFREG | 0644,
+	                               .flags = VOL_F_EXCL});
 	a->ino = made->attr.ino;
 	a->handle = made->out_handle;
 	for (uint32_t page = 0; page < a->pages; page += MIB_PAGES)
@@ -127,7 +134,10 @@ uint32_t aged_hour(struct aged *a, unsigned permille)
 	uint32_t pages = 0;
 
 	CHECK(a->hours <= AGED_HOURS_MAX);
-	run(a, (struct vol_req){.op = VOL_SNAPSHOT, .ino = FILE_ROOT, .who = &root, .mode = 0644,
+	run(a, (struct vol_req){.op = VOL_SNAPSHOT,
+	                        .ino = FILE_ROOT,
+	                        .who = &root,
+	                        .mode = 0644,
 	                        .value = {file, (uint32_t)(end - file)}});
 	for (uint32_t page = 0; page < a->pages; page++) {
 		if (!random_chance(&world_of(a)->stream[STREAM_CLIENT], permille))

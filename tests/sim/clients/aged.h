@@ -16,4 +16,4 @@ uint32_t aged_hour(struct aged *a, unsigned permille);
 void aged_export(struct aged *a, unsigned hour);
 void aged_touch(struct aged *a); /* writes a page again as it is, and syncs */
 bool aged_lags(const struct aged *a); /* the catalog says that a replica does */
-void aged_end(struct aged *a);   /* compares the image, removes it with its snapshots, and frees it */
+void aged_end(struct aged *a); /* compares the image, removes it with its snapshots, and frees it */
