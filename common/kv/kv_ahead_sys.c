@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#define ASCENTS_MIN 4 /* one random lookup in 120 has as many before it */
+#define ASCENTS_MIN 8 /* hardly any random lookup has as many before it; a device may read MiB ahead */
 
 static bool ascends(struct kv_ahead *a, struct kv_span key)
 {
