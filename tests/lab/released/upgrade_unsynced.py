@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Changes that only an access server's ledger has are taken over from the previous release, and by it.
+"""Changes that only an access server's ledger has are taken over from the previous release, and by it. So are those
+that only a core server's journal has.
 
 usage: upgrade_unsynced.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
 """
@@ -51,12 +52,42 @@ def takes_over(cluster, which):
     expect(read(f"{cluster.mount(cluster.sites[1])}/{which}") == wanted, f"the {which} program has stored other data")
 
 
+def replays_retained_pages(cluster):
+    """A small write logs the page that it retains again. The old core servers find that in their journals."""
+    directory, before = cluster.mount(cluster.sites[0]) + "/vm", os.urandom(1 << 20)
+    os.mkdir(directory)
+    fd, now = os.open(directory + "/disk", os.O_RDWR | os.O_CREAT), bytearray(before)
+    os.write(fd, before)
+    os.fsync(fd)
+    for core in cluster.of("core"):
+        core.stop()
+        upgrade.install(core, "new")
+        core.start()
+        cluster.wait_healthy()
+    cluster.distcloud("snapshot", "create", directory, "before")
+    for at in range(4096, len(now), 20 * 4096):
+        now[at:at + 4096] = os.urandom(4096)
+        os.pwrite(fd, now[at:at + 4096], at)
+        os.fsync(fd)
+    for core in cluster.of("core"):
+        core.kill()
+    for core in cluster.of("core"):
+        upgrade.install(core, "old")
+        core.start()
+    os.close(fd)
+    for site in cluster.sites[1:]:
+        expect(read(cluster.mount(site) + "/vm/disk") == now, f"{site} has another image")
+        expect(read(cluster.mount(site) + "/vm/.snapshots/before/disk") == before, f"{site} has another snapshot")
+
+
 def test(cluster):
     for server in cluster.servers:
         upgrade.install(server, "old")
     cluster.start()
     for which in ("new", "old"):
         takes_over(cluster, which)
+    if sys.argv[3] != "b82d76bf":       # it has no snapshots
+        replays_retained_pages(cluster)
 
 
 if __name__ == "__main__":
