@@ -68,6 +68,13 @@ def by_nbd(server, host):
     path = next(f"{server.mount}/{name}" for name in os.listdir(server.mount) if name.startswith("a <"))
     host.run("sh", "-c", f"virsh dumpxml --migratable nbd | {HOOK} nbd migrate begin -")
     expect("a migration is announced", "trusted.distcloud.nbd.target" in os.listxattr(path))
+    lab.make_file(server, "a\tb", MIB)      # `nbd xml` refuses this name, so the XML is made by hand
+    e = lab.export(server, "a\tb")
+    host.write("var/tmp/tab.xml", f"<disk type='network'>\n<source protocol='nbd' name='{e['export']}'>\n"
+                                  f"<host transport='unix' socket='{e['socket']}'/>\n</source>\n</disk>\n")
+    os.unlink(e["socket"])
+    host.run("sh", "-c", f"{HOOK} tab prepare begin - </var/tmp/tab.xml")
+    expect("a name with a tab gets its socket", os.path.exists(e["socket"]))
     return odd
 
 
