@@ -79,7 +79,10 @@ def during_partition(lab):
     one("activate_volumes", [known])
     overlay(one, used, 614)     # which the plug-in has never seen
     unknown, name = "seen:614/vm-614-disk-0.qcow2", "vzdump-qemu-612-2026_01_02-03_04_05.vma.zst"
-    write(f"{directory}/dump/{name}", "b" * 4096)
+    older = f"{directory}/dump/{name.replace('01_02', '01_01')}"
+    for path in older, f"{directory}/dump/{name}":
+        write(path, "b" * 4096)
+    one.configure(611, f"template: 1\nscsi0: {unused}\n", "seen")
     pages = {path: first_page(path) for path in (*map(one.file, (raw, known, unknown)), f"{directory}/dump/{name}")}
     writers = {Running(path): page for path, page in pages.items()}
     expect(not any(writer.commit(page) for writer, page in writers.items()), "they cannot commit")
@@ -90,15 +93,31 @@ def during_partition(lab):
         wait_for("the session to lapse", lambda: state(lab.cluster, access) == "lapsed", 60, 0.5)
         found, warnings = listed(two, "seen")
         expect(found.pop(f"seen:backup/{name}", None) is not None, f"the backup is missing: {found}")
+        found.pop(f"seen:backup/{os.path.basename(older)}")
         expect(found == {**dict.fromkeys((used, unused, raw, known), 4 * MIB), unknown: 0}, str(found))
         expect(f"{unknown} are not known" in warnings, warnings)
         two.refuses("linked clones|613.* has the template as its backing file", "vdisk_free", used)
         two.refuses("614.* may have the template as its backing file", "vdisk_free", unused)
+        two.refuses(f"no backup is pruned: .*{name} may be incomplete", "prune_backups", "seen", {"keep-last": 1}, 612, "qemu", 0)
+        expect(os.path.basename(older) in os.listdir(two.outside(two.directory("seen") + "/dump")), "the older backup is gone")
+        lab.west.command("move", two.directory("seen"), 611, "--storage", "pool",
+                         refused="613.* may have the template as its backing file: its writer does not answer")
     for (writer, page), path in zip(writers.items(), pages):
         expect((int(writer.process.stdout.readline()), writer.commit(page)) == (0, 0), f"the writer of {path} is fenced")
         writer.process.communicate()
     lab.cluster.wait_healthy()
     wait_for("the parent to be known", lambda: f"{used}/614/vm-614-disk-0.qcow2" in listed(two, "seen")[0], 60, 0.2)
+
+    guest = Running(two.file(known))     # its note is not renewed while it is open
+    run(["qemu-img", "rebase", "-u", "-F", "raw", "-b", "../611/base-611-disk-0.raw", two.file(known)])
+    expect(guest.commit(first_page(two.file(known))) == 0, "it cannot commit")
+    lab.west.command("move", two.directory("seen"), 611, "--storage", "pool", refused="613.* has the template as its backing file")
+    guest.process.communicate()
+    two("vdisk_free", known)
+
+    write(corrupt := two.outside(two.directory("seen") + "/images/614/vm-614-disk-1.qcow2"), "no header")
+    two.refuses("vm-614-disk-1.qcow2 may have the template .* qemu-img check -r all, or take it out", "vdisk_free", unused)
+    os.unlink(corrupt)
     two("vdisk_free", unused)
 
 

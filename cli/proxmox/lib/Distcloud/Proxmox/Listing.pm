@@ -60,8 +60,14 @@ sub renew ($path) {
     return defined($entry->{note}) ? _note($path, $entry) : ();
 }
 
+sub _why_unknown ($entry) {
+    return 'its writer does not answer or has failed; see distcloud why. If that node is lost, start or move its guest first'
+        if $entry->{is_old};
+    return 'qemu-img cannot read it; repair it with qemu-img check -r all, or take it out of the storage';
+}
+
 # {name, format, size, used, parent, ctime} of the disks in a guest's directory. Without a note, an image that cannot be
-# read has the size 0, which a rescan ignores, and {is_unknown}.
+# read has the size 0, which a rescan ignores, and the reason in {unknown}.
 sub disks ($directory) {
     my $entries = Distcloud::Proxmox::Catalog::entries($directory);
     my @disks;
@@ -72,7 +78,7 @@ sub disks ($directory) {
         } else {
             my ($size, $parent) = _note("$directory/$name", $entries->{$name}) =~ /\A(\d+) (\S+\z)?/a;
             $size //= $disk->{size} if !_has_header($name);
-            $disk->@{qw(size parent is_unknown)} = (int($size // 0), $parent, !defined($size));
+            $disk->@{qw(size parent unknown)} = (int($size // 0), $parent, !defined($size) && _why_unknown($entries->{$name}));
         }
         Distcloud::Proxmox::Guard::progress();
         push(@disks, $disk);
@@ -80,20 +86,38 @@ sub disks ($directory) {
     return @disks;
 }
 
-# Dies unless it is certain that no image of another guest has a backing file in this guest's directory, or with $name
-# that one.
-sub check_unused ($images, $vmid, $name = undef) {
+# {name, parent, unknown} of the images in a guest's directory, by their headers and never by a note.
+sub _headers ($directory) {
+    my $entries = Distcloud::Proxmox::Catalog::entries($directory);
+    my @disks;
+    for my $name (sort grep { Distcloud::Proxmox::Disks::is_name($_) && _has_header($_) } keys %$entries) {
+        my $now = !$entries->{$name}{is_old} && (eval { _read_note("$directory/$name") } // _warn("cannot read $directory/$name"));
+        push(@disks, { name => $name, $now ? (parent => $now =~ s/\A\d+ //r) : (unknown => _why_unknown($entries->{$name})) });
+    }
+    return @disks;
+}
+
+sub _check_unused ($disks_in, $images, $vmid, $name) {
     for my $directory (map { "$images/$_" } grep { /\A\d+\z/a && $_ ne $vmid } names_in($images)) {
         next if !any { _has_header($_) } names_in($directory);
-        for my $disk (disks($directory)) {
-            die "$directory/$disk->{name} cannot be read now, and may have the template as its backing file: see distcloud why\n"
-                if $disk->{is_unknown};
+        for my $disk ($disks_in->($directory)) {
+            die "$directory/$disk->{name} may have the template as its backing file: $disk->{unknown}\n" if $disk->{unknown};
             my ($base) = ($disk->{parent} // '') =~ m{\A[.][.]/$vmid/(.+)} or next;
             die "$directory/$disk->{name} has the template as its backing file: move that disk to a raw image first\n"
                 if $base eq ($name // $base);
         }
     }
     return;
+}
+
+# Dies if that image in this guest's directory is the backing file of another guest's, or if a parent is not known.
+sub check_unused ($images, $vmid, $name) {
+    return _check_unused(\&disks, $images, $vmid, $name);
+}
+
+# The same for all images in the directory, and without relying on what was last known.
+sub check_unused_now ($images, $vmid) {
+    return _check_unused(\&_headers, $images, $vmid, undef);
 }
 
 # Proxmox VE's own lists of backups and ISO images look every file up. If that would do harm, this makes a directory

@@ -62,7 +62,7 @@ sub _check_directory ($directory, $vmid) {
             if Distcloud::Proxmox::Disks::backing_file($path);
     }
     return if !any { /\Abase-/ } keys %disks;
-    return Distcloud::Proxmox::Listing::check_unused(dirname($directory), $vmid);
+    return Distcloud::Proxmox::Listing::check_unused_now(dirname($directory), $vmid);
 }
 
 # Path by volume id, of all that the guest has in the source cluster's storages on this datastore.

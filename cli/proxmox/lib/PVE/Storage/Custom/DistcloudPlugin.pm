@@ -11,6 +11,7 @@ use List::Util qw(any first min);
 
 use PVE::INotify;
 
+use Distcloud::Proxmox::Catalog;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Guard;
@@ -237,7 +238,7 @@ sub _list_guest ($class, $storeid, $scfg, $vmid) {
         next if $disk->{name} =~ /\Asnap-.*[.]qcow2\z/;    # a part of a volume chain
         my $base = ($disk->{parent} // '') =~ m{\A[.][.]/(\d+/[^/]+)\z} ? "$1/" : '';
         my $volid = "$storeid:$base$vmid/$disk->{name}";
-        warn "the size and the parent of $volid are not known: see distcloud why\n" if $disk->{is_unknown};
+        warn "the size and the parent of $volid are not known: $disk->{unknown}\n" if $disk->{unknown};
         push(@images, { volid => $volid, vmid => $vmid, $disk->%{qw(format size used parent ctime)} });
     }
     return @images;
@@ -344,13 +345,18 @@ sub deactivate_volume ($class, $storeid, $scfg, $volname, @) {
     return Distcloud::Proxmox::NewDisks::forget($path);
 }
 
-# Nothing has synced the newest backup. No backup goes until those of its guest that stay are durable.
+# Nothing has synced the newest backup. No backup goes until those of its guest that stay are durable. A sync would
+# recover one whose writer does not answer, without what that has not flushed.
 sub prune_backups ($class, $scfg, $storeid, $keep, $vmid = undef, $type = undef, $dry_run = undef, @more) {
     my $plan = $class->SUPER::prune_backups($scfg, $storeid, $keep, $vmid, $type, 1, @more);
     return $plan if $dry_run;
     my %pruned = map { $_->{vmid} => 1 } grep { $_->{mark} eq 'remove' } @$plan;
-    for my $backup (grep { $_->{mark} ne 'remove' && $pruned{ $_->{vmid} // '' } } @$plan) {
-        sync_file(scalar($class->filesystem_path($scfg, $backup->{volid} =~ s/\A[^:]+://r)));
+    my @kept = grep { $_->{mark} ne 'remove' && $pruned{ $_->{vmid} // '' } } @$plan;
+    for my $path (map { scalar($class->filesystem_path($scfg, $_->{volid} =~ s/\A[^:]+://r)) } @kept) {
+        die "no backup is pruned: $path may be incomplete, since its writer does not answer or has failed. "
+            . "Prune again when that node is back, or else verify or delete this backup first\n"
+            if Distcloud::Proxmox::Catalog::entry($path)->{is_old};
+        sync_file($path);
     }
     sync_directory($class->get_subdir($scfg, 'backup')) if %pruned;
     return $class->SUPER::prune_backups($scfg, $storeid, $keep, $vmid, $type, 0, @more);
