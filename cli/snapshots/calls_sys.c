@@ -72,7 +72,7 @@ int call_level(int dir)
 
 int call_last_known(int dir, const char *path, struct last_known *out)
 {
-	static struct ioctl_last_known known;
+	static _Thread_local struct ioctl_last_known known;
 	int rc;
 
 	known = (struct ioctl_last_known){0};

@@ -128,12 +128,14 @@ static const char *own_fault(int fd, const struct header *h)
 }
 
 /* An export of 0.3.0 does not know its parent, but that cannot be newer. A whole image without a label has
- * replaced the start of the chain, and only its size can be compared. */
+ * replaced the start of the chain, and only its size can be compared. So has one that later exports were
+ * committed to. With a backing file that is refused, since a guest can write such a header. */
 static const char *fault_as_parent(int fd, const struct header *h, const struct header *child)
 {
 	const struct qcow2_label *wanted = child->knows_parent ? &child->parent.label : NULL;
 
-	if (h->labelled && wanted && (h->label.ino != wanted->ino || h->label.taken_ms != wanted->taken_ms))
+	if (h->labelled && wanted && (h->label.ino != wanted->ino || h->label.taken_ms != wanted->taken_ms) &&
+	    (!child->parent.written || h->backing.is_there || qcow2_is_unchanged(fd, &h->label)))
 		return "was not exported from the snapshot that is needed there";
 	if (h->labelled && !wanted && h->label.taken_ms > child->label.taken_ms)
 		return "is of a later snapshot, so its name was used again";

@@ -101,6 +101,7 @@ struct export {
 	struct qcow2_parent parent;
 	struct chain chain;    /* from that file on */
 	struct header inner;   /* of the disk itself */
+	bool was_lost;         /* a neighbour builds on an export of this name and snapshot */
 	int dir, fd;
 	struct ranges ranges;
 	struct qcow2 image;
@@ -127,10 +128,15 @@ static bool open_directory(struct export *e)
 
 enum kinship { KIN_ABSENT, KIN_UNLABELLED, KIN_OTHER, KIN_CHANGED, KIN_BASE };
 
+static bool names_snapshot(const struct qcow2_label *label, const struct facts *snapshot)
+{
+	return label->ino == snapshot->ino && label->taken_ms == snapshot->taken_ms &&
+	       label->size == snapshot->size;
+}
+
 static bool is_of(const struct header *h, const struct facts *snapshot)
 {
-	return h->labelled && h->label.ino == snapshot->ino && h->label.taken_ms == snapshot->taken_ms &&
-	       h->label.size == snapshot->size;
+	return h->labelled && names_snapshot(&h->label, snapshot);
 }
 
 static bool is_part(const char *name)
@@ -154,8 +160,7 @@ static enum kinship build_on(struct export *e, const char *name)
 	mem_free(e->backing);
 	/* QEMU takes what precedes a colon for a protocol. */
 	e->backing = mem_printf("%s%s", name[0] != '/' && strchr(name, ':') ? "./" : "", name);
-	e->parent = (struct qcow2_parent){{written ? h.label.ino : old->ino,
-	                                   written ? h.label.taken_ms : old->taken_ms, old->size}, written};
+	e->parent = (struct qcow2_parent){{old->ino, old->taken_ms, old->size}, written};
 	chain_free(&e->chain);
 	chain_check(e->to, e->backing, &e->parent, &e->chain);
 	if (!h.labelled)
@@ -169,8 +174,36 @@ static unsigned merit(const struct export *e, enum kinship kin)
 	return kin != KIN_BASE ? 1 : e->chain.broken ? 2 : e->chain.missing ? 3 : 4;
 }
 
-/* One pass over the directory. With `seeks`, *base becomes the name of the old snapshot's export, if any.
- * Files that the caller may not read are somebody else's. */
+/* Leaves *out as it is for a file that must not be touched. One that the caller may not read is somebody
+ * else's. */
+static void read_neighbour(const char *path, struct header *out)
+{
+	int fd;
+
+	if (is_part(path))
+		return;
+	if (file_is_old(path)) {
+		fail("warning: cannot see what %s builds on, since its writer does not answer or has failed; "
+		     "see distcloud why", shown(path, NULL));
+		return;
+	}
+	fd = chain_open(path, out);
+	if (fd == -EIO)
+		fail("warning: cannot see what %s builds on: %s", shown(path, NULL), err_text(fd));
+	shut(fd);
+}
+
+/* For a neighbour that builds on the new name. */
+static bool is_its_parent(struct export *e, const char *path, const struct header *h)
+{
+	e->was_lost = h->knows_parent && names_snapshot(&h->parent.label, &e->new.facts);
+	return e->was_lost ||
+	       fail("%s builds on an earlier file called %s, and would restore a disk that never existed; "
+	            "choose a name that was never used, as with a date", shown(path, NULL),
+	            shown(e->name, NULL));
+}
+
+/* One pass over the directory. With `seeks`, *base becomes the name of the old snapshot's export, if any. */
 static bool read_neighbours(struct export *e, bool seeks, char **base)
 {
 	struct names names;
@@ -181,16 +214,11 @@ static bool read_neighbours(struct export *e, bool seeks, char **base)
 		const char *name = names.entry[i]->d_name;
 		char *path = chain_path(e->to, name);
 		struct header h = {0};
-		const int fd = is_part(name) ? -ENOENT : chain_open(path, &h);
 		unsigned its;
 
-		if (fd == -EIO)
-			fail("warning: cannot see what %s builds on: %s", shown(path, NULL), err_text(fd));
-		shut(fd);
+		read_neighbour(path, &h);
 		if (chain_builds_on(&h, e->to))
-			good = fail("%s builds on an earlier file called %s, and would restore a disk that "
-			            "never existed; choose a name that was never used, as with a date",
-			            shown(path, NULL), shown(e->name, NULL));
+			good = is_its_parent(e, path, &h);
 		else if (seeks && is_of(&h, &e->old.facts) && (its = merit(e, build_on(e, name))) > best) {
 			best = its;
 			mem_free(*base);
@@ -427,7 +455,8 @@ static enum ctl_exit report(const struct ctl *c, struct export *e)
 
 	if (e->chain.missing)
 		fail("warning: %s cannot be restored without %s, which is not there; if that file is lost, "
-		     "begin a new chain without --since", shown(e->to, NULL), shown(e->chain.missing, NULL));
+		     "export its snapshot again under that name, or begin a new chain without --since",
+		     shown(e->to, NULL), shown(e->chain.missing, NULL));
 	if (!c->json)
 		printf("%s has %s of data%s%s\n", shown(e->to, NULL), ctl_size_text(data),
 		       e->backing ? ", and builds on "
@@ -462,7 +491,7 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 	work_is_over();
 	if (!written)
 		return CTL_FAILED;
-	noted = export_note_base(e->new.path, &e->new.facts);
+	noted = e->was_lost || export_note_base(e->new.path, &e->new.facts); /* its child is the later one */
 	code = report(c, e);
 	return code == CTL_OK && !noted ? CTL_DEGRADED : code;
 }
@@ -516,8 +545,9 @@ static const char export_help[] =
 	"has only what has changed since that snapshot, and its backing file is the export of OLD, which is\n"
 	"looked for beside it. --backing names another, as seen from there; if that is not known to be the\n"
 	"export of OLD it asks, and --yes answers for a script. It refuses a broken chain, and a name on\n"
-	"which another file there builds. It warns of an older file that is not there, and of a disk that\n"
-	"may have a backing file itself. The image is FILE.qcow2.part until it is complete.\n"
+	"which another file there builds, unless that needs this very snapshot. It warns of an older file\n"
+	"that is not there, and of a disk that may have a backing file itself. The image is FILE.qcow2.part\n"
+	"until it is complete.\n"
 	"qemu-img convert -O raw restores the last of a chain, also if the file was a qcow2 image itself.\n";
 
 const struct command command_snapshot_export = {

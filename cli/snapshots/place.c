@@ -221,6 +221,30 @@ bool file_is_whole(const char *path)
 	            "only has such a name", shown(path, NULL));
 }
 
+bool file_is_old(const char *path)
+{
+	char *at = mem_printf("%s%s", strchr(path, '/') ? "" : "./", path);
+	bool is_old = false;
+
+	for (unsigned links = 0; at && links < LINKS_MAX; links++) {
+		const char *name = strrchr(at, '/') + 1;
+		char link[PATH_MAX] = "", *parent = mem_printf("%.*s", (int)(name - at), at), *next = NULL;
+		const int dir = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		struct last_known known;
+
+		if (dir >= 0 && call_last_known(dir, name, &known) == 0 && !S_ISLNK(known.mode))
+			is_old = S_ISREG(known.mode) && known.flags & KNOWN_OLD;
+		else if (readlink(at, link, sizeof(link) - 1) > 0)
+			next = mem_printf("%s%s", link[0] == '/' ? "" : parent, link);
+		shut(dir);
+		mem_free(parent);
+		mem_free(at);
+		at = next;
+	}
+	mem_free(at);
+	return is_old;
+}
+
 bool file_open(const char *path, int *fd, struct facts *out)
 {
 	char real[PATH_MAX];
@@ -265,6 +289,14 @@ void names_free(struct names *names)
 
 /* --- snapshots --- */
 
+/* Somebody may have moved a guest's disk there, which must not be looked up. */
+static bool may_be_snapshot(int dir, const char *name)
+{
+	struct last_known known;
+
+	return call_last_known(dir, name, &known) < 0 || known.flags & KNOWN_SNAPSHOT;
+}
+
 static int read_member(int dir, const char *name, struct taken *t)
 {
 	const int fd = openat(dir, name, O_RDONLY | OPEN_FILE);
@@ -293,7 +325,8 @@ static void read_taken(const struct place *p, struct taken *t)
 	for (unsigned i = 0; i < names.n && t->rc == 0; i++) {
 		const struct dirent *e = names.entry[i];
 
-		if (e->d_type == DT_REG && (!p->file || strcmp(e->d_name, p->file) == 0))
+		if (e->d_type == DT_REG && (!p->file || strcmp(e->d_name, p->file) == 0) &&
+		    may_be_snapshot(dir, e->d_name))
 			t->rc = read_member(dir, e->d_name, t);
 		else
 			t->more = true;

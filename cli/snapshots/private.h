@@ -65,7 +65,7 @@ struct content {
 const char *call_why(int rc); /* completes "cannot do that to the file: " */
 MUST_CHECK int call_level(int dir);
 MUST_CHECK int call_facts(int fd, struct facts *out);
-/* Of one path below `dir`. Only root may ask. The spans live until the next call. */
+/* Of one path below `dir`. Only root may ask. The spans live until the thread's next call. */
 MUST_CHECK int call_last_known(int dir, const char *path, struct last_known *out);
 /* "access server 19 on st2", of one that has `file` in `dir`. It lives until the next call. */
 const char *call_server_text(int dir, const char *file, server_id_t server);
@@ -125,6 +125,8 @@ void place_tidy(const struct place *p, const char *name); /* removes both if the
 bool place_denies(const struct place *p, const char *name, int rc);
 bool place_hides(const struct place *p, const char *file, uint64_t ino); /* a rollback has renamed it */
 bool file_is_whole(const char *path); /* false: a rollback has given it that name */
+/* True if a lookup would fence its writer or wait for its home. False also if the catalog cannot be asked. */
+bool file_is_old(const char *path);
 bool file_open(const char *path, int *fd, struct facts *out); /* a regular file on a mount, for reading */
 
 MUST_CHECK int names_read(int dir, struct names *out);

@@ -175,7 +175,8 @@ def partition(cluster):
     os.fsync(fd := os.open(there, os.O_RDONLY))
     os.close(fd)
     group = Group(cluster, "/near", 5)
-    writers = {name: Writer(f"{there}/{name}") for name in ("busy/disk", "rolling/disk", "team/disk", "near/disk", "seen/disk")}
+    writers = {name: Writer(f"{there}/{name}") for name in ("busy/disk", "rolling/disk", "team/disk", "near/disk", "seen/disk",
+                                                            "busy/.snapshots/stray/disk")}
     k = last_known(here, "seen/disk")[""]
     expect((k.size, k.flags, k.server, k.host) == (SIZE, HELD | OPEN, server.id, HOST), f"a disk in use is {k}")
     for words in (("create", f"{there}/busy", "one"), ("create", f"{there}/rolling", "one"), ("create", f"{there}/busy", "two"),
@@ -194,6 +195,9 @@ def partition(cluster):
         wait_for("the writers' session to lapse", lambda: state_of(cluster, server) == "lapsed", 120, 0.5)
         group.wait_stuck()
         all_listings(cluster, here, ("busy/disk", "rolling/disk.rollback", "team/disk", "near/disk"))
+        os.symlink("../near/disk", f"{here}/team/link")
+        said = cluster.distcloud("snapshot", "export", f"{here}/busy/.snapshots/one/disk", "--to", f"{here}/team/export")
+        expect(all(f"{here}/team/{name} builds on" in said for name in ("disk", "link")), f"an export beside disks says: {said}")
         known = last_known(here, "", 2)
         for name, flags in ("busy/disk", HELD | OLD), ("near/disk", HELD | OLD | WAITS):
             expect((known[name].flags, known[name].server) == (flags, server.id), f"{name} is {known[name]}")

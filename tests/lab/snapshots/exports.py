@@ -3,7 +3,7 @@
 
 usage: exports.py BINDIR DIRECTORY [PART...]
 
-PART:  chains   names that are used again, rings, wrong, changed and cut-off parents, files on tape, chains of 0.3.0
+PART:  chains   names that are used again, rings, wrong, changed and cut-off parents, files on tape or lost, chains of 0.3.0
        headers  disks that need other files; damaged and foreign headers, whose paths are never opened
        orphans  a schedule and the last export of a deleted disk
        holes    what a clone has punched is a hole for SEEK_DATA, NBD, cp and exports
@@ -23,7 +23,7 @@ from cluster import Cluster, Failure, main_guard, run
 from drill.guard import expect, step
 from images import MIB, PAGE, Image, command, names, read, refused, same, snapshot
 
-PARENT_EXTENSION = bytes.fromhex("dc5a9e02")
+LABEL_EXTENSION, PARENT_EXTENSION = bytes.fromhex("dc5a9e01"), bytes.fromhex("dc5a9e02")
 IN_OPEN = 0x20
 
 
@@ -158,11 +158,24 @@ def named_parents(cluster, week):
         week.refuses("builds on an earlier file called gone", to="gone", since=None)
 
 
+def lost_parents(cluster, week):
+    for since, day in (None, "mon"), ("mon", "tue"):
+        os.unlink(f"{week.fresh()}/{day}")
+        week.goes_on(says="export its snapshot again")
+        snapshot(cluster, *words(week.disk, day, since, f"{week.at}/{day}"))
+        week.restores()
+        listed = snapshot(cluster, "list", week.disk.at())["snapshots"]
+        expect("the last export stays the last", [s["name"] for s in listed if s["files"][0]["export_base"]] == ["thu"])
+    os.unlink(f"{week.fresh(old=True)}/mon")
+    refused(cluster, "builds on an earlier file", *words(week.disk, "mon", None, f"{week.at}/mon"))
+
+
 def chains(cluster):
     week = Week(cluster, "chains")
     for old in (False, True):
         of_either_release(cluster, week, old)
     named_parents(cluster, week)
+    lost_parents(cluster, week)
     for day, backing, says in (("tue", "", "has lost the name"), ("wed", "mon", "was not exported from")):
         rebase(f"{week.fresh()}/{day}", backing)
         week.refuses(says)
@@ -249,6 +262,19 @@ def headers(cluster):
         os.unlink(f"{week.fresh()}/mon")
         make(f"{week.at}/mon")
         week.refuses("is not a regular file")
+
+    at = week.fresh()       # a guest writes a header with a label into its raw disk, and names any file in it
+    shutil.copy(f"{at}/tue", f"{at}/guest")
+    patch(f"{at}/guest", good.index(LABEL_EXTENSION) + 8, b"invented")
+    patch(f"{at}/guest", 60, bytes(4))
+    rebase(f"{at}/guest", other.path)
+    other.was_opened()
+    week.refuses("was not exported from", "--backing", "guest", well=1)
+    week.refuses("was not exported from", "--backing", "guest", "--yes")
+    expect("a label does not make a guest's header an export's", not other.was_opened())
+    run(["qemu-img", "commit", "-b", f"{at}/mon", f"{at}/wed"])
+    week.goes_on("--backing", "mon", "--yes")
+    week.restores()
 
     at = week.fresh()
     for n, (content, _) in enumerate(files):
