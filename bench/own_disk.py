@@ -8,7 +8,6 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-import lab_paths  # noqa: F401
 from cluster import run, wait_for
 
 SECTOR = 512

@@ -5,7 +5,6 @@ import os
 import pathlib
 from collections.abc import Iterator
 
-import lab_paths  # noqa: F401
 from cluster import Failure
 
 GROUPS = pathlib.Path("/sys/fs/cgroup")

@@ -22,12 +22,12 @@ import subprocess
 import sys
 from typing import NamedTuple
 
-import lab_paths
+from lab import folders
 from cluster import Cluster, Failure, on_terminated, wait_for
 from drill import net, topology
 from drill.servers import NetCluster
 
-TOPOLOGY = os.path.join(lab_paths.TOPOLOGIES, "triangle.conf")
+TOPOLOGY = os.path.join(folders.TOPOLOGIES, "triangle.conf")
 
 
 class Run(NamedTuple):

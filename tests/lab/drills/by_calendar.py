@@ -10,25 +10,23 @@ PART instead:  refused   refusals; a hold that loses its place; the alerts of sk
                page      the page in Chromium
 """
 
-import json
+import os
 import signal
 import subprocess
 import sys
 import types
 
-import lab_paths  # noqa: F401
-import cities as world
-from alarms import firing
-from browser import Browser
-from cities import Writer, expect, tokens_in
-from clone import START
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.drills.calendar_runs import FAILED, LONG, NO, PATIENT, USAGE, Drill, drill_warnings, reports, undisturbed, warns
+from lab.install import cities as world
+from lab.install.bootstrapped import FOURTH, faketime, three
+from lab.install.cities import Writer, expect, tokens_in
+from lab.install.without_systemd import START
+from lab.monitoring.alerting import firing
+from lab.monitoring.browser import Browser
+from lab.monitoring.watching import PORT, need, scrape, total
 from cluster import wait_for
-from join import FOURTH, faketime, three
-from watching import PORT, need, scrape, total
 
-NO, FAILED, USAGE = (1,), (2,), (64,)
-PATIENT = "--stall 10min"
-LONG = f"--length 2min {PATIENT}"
 SOCKET = """
 import contextlib, os, re, socket, subprocess
 units = "/usr/local/lib/systemd/system/distcloud-fault"
@@ -68,66 +66,14 @@ def cluster(cities):
     return hosts
 
 
-def reports(host):
-    return host.json("drill reports")
-
-
-def warns(host, code, *words):
-    wait_for(f"status to have {code} with {words}", lambda: any(
-        c["code"] == code and all(w in c["text"] for w in words) and c["culprit"] and c["remedy"]
-        for c in host.json("status").get("checks", ())), 120, 0.5)
-
-
 def alerts(cities, host, code, culprit):
     """By the real metrics of the first machine's hint server, and the shipped rules."""
     watched = types.SimpleNamespace(root=cities.directory, of=lambda _: [types.SimpleNamespace(address=host.address, id=18)])
     wait_for(f"the alert of {code}", lambda: ("DistcloudWarning", code, culprit) in firing(watched), 120, 1)
 
 
-def drill_warnings(host):
-    return [c["code"] for c in host.json("status")["checks"] if c["code"].startswith("drill-")]
-
-
 def metrics(host):
     return scrape(types.SimpleNamespace(address=host.address))
-
-
-class Drill:
-    """One drill now. A machine that is busy with other tests may be too late with a heartbeat or an election. That is a real
-    fault, for which a drill rightly gives way: so undisturbed() starts another one."""
-
-    def __init__(self, host, options):
-        self.host = host
-        self.process = subprocess.Popen(host.argv(f"echo $$ >/run/drill; exec distcloud --json drill now --yes {options}"),
-                                        text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
-
-    def is_down(self, asker, *servers):
-        """False if the drill has ended before the status had these as its own problems."""
-        def seen():
-            return set(servers) <= {p["server"] for p in asker.json("status").get("problems", ()) if p.get("drill")}
-        wait_for(f"the drill to stop {servers}", lambda: self.process.poll() is not None or seen(), 120, 0.2)
-        return self.process.poll() is None
-
-    def report(self):
-        said = self.process.communicate(timeout=800)[0]
-        report = json.loads(said) if said else {"result": "skipped", "why": "it was refused"}
-        codes = (int(report["result"] != "passed"),) if said else NO + FAILED     # the latter without a leader
-        expect(self.process.returncode in codes, f"exit code {self.process.returncode}: {said}")
-        print(report, flush=True)
-        return report
-
-
-def undisturbed(host, options, result, words="", meanwhile=None, servers=9):
-    for _ in range(8):
-        host.healthy(servers)
-        drill = Drill(host, options)
-        if meanwhile:
-            meanwhile(drill)
-        report = drill.report()
-        if report["result"] == result and words in report["why"]:
-            return report
-        expect(report["result"] in ("skipped", "aborted"), f"{options}: not {result} with '{words}': {report}")
-    raise world.Failure(f"{options}: never {result} with '{words}'")
 
 
 def state_of(host, name):

@@ -15,19 +15,20 @@ PART, all by default:
   leave      leave and the removal of the package end all timers
 """
 
+import os
 import shutil
 import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import cities as world
-from by_calendar import LONG, PATIENT, Drill, drill_warnings, reports, undisturbed, warns
-from cities import Writer, expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.drills.calendar_runs import LONG, PATIENT, Drill, drill_warnings, reports, undisturbed, warns
+from lab.install import cities as world
+from lab.install.bootstrapped import SKIPPED
+from lab.install.cities import Writer, expect
+from lab.install.containers import Container, Systems, nothing_is_left
+from lab.install.page_reader import IMAGES, Reader
 from cluster import run, wait_for
-from how_to import IMAGES, Reader
-from join import SKIPPED
-from with_systemd import Container, Systems, nothing_is_left
 
 PARTS = ("page", "timer", "dies", "real", "nbd", "snapshots", "leave")
 

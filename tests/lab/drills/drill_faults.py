@@ -10,7 +10,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import wait_for
 from drill import bird, faults, guard, ledger, net, run_id, stream, topology
 from drill.guard import expect, says, step
@@ -312,7 +313,7 @@ def test(bindir, root):
             check(n)
         says("no cluster", ["a/core1"], lambda: faults.parse("site a down", n.topology).apply(n))
         expect("and nothing stays of it", not n.faults.active() and n.ping("a", "b"))
-    access8 = topology.load(os.path.join(lab_paths.TOPOLOGIES, "access8.conf"))
+    access8 = topology.load(os.path.join(folders.TOPOLOGIES, "access8.conf"))
     bad_words(access8)
     with net.Network(access8, os.path.join(root, "access8"), bindir) as n:
         n.wait_converged(60)

@@ -10,7 +10,8 @@ import shutil
 import subprocess
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from drill import drillfile, topology
 from drill.guard import expect, says, step
 from drill.real import conf
@@ -130,7 +131,7 @@ def too_many():
 
 
 def check(path, **kw):
-    return subprocess.run(["prlimit", "--as=2000000000", sys.executable, os.path.join(lab_paths.DRILL, "distcloud-drill"),
+    return subprocess.run(["prlimit", "--as=2000000000", sys.executable, os.path.join(folders.DRILL, "distcloud-drill"),
                            "check", path], capture_output=True, text=True, check=False, **kw)
 
 

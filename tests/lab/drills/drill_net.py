@@ -10,13 +10,14 @@ import signal
 import subprocess
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import Failure, wait_for
 from drill import guard, hosts, net, netns, run_id, stream, topology
 from drill.cleanup import cleanup
 from drill.guard import expect, says, step
 
-DRILL = lab_paths.DRILL
+DRILL = folders.DRILL
 TOPOLOGIES = os.path.join(DRILL, "topologies")
 LATE = 0.015    # seconds that a busy machine may add to a round trip
 

@@ -12,7 +12,8 @@ import sys
 import types
 import xml.etree.ElementTree as ElementTree
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from drill import drillfile, faults, losses, oplog, origin, plain, plot, report, sitemap, topology, verdict
 from drill.expect import parse_incident
 from drill.guard import expect, step
@@ -198,7 +199,7 @@ def words():
     """Every fault has a sentence, and so has every one that a shipped drill makes."""
     expect(f"a phrase for {set(faults.VOCABULARY.forms) ^ set(plain.PHRASES)}",
            set(faults.VOCABULARY.forms) == set(plain.PHRASES))
-    here = lab_paths.DRILL
+    here = folders.DRILL
     for name in os.listdir(os.path.join(here, "drills")):
         drill = drillfile.load(os.path.join(here, "drills", name))
         for event in drill.events.values():
@@ -225,7 +226,7 @@ def inherited(root, name, there, taken_over=True):
     """The writer made 500 writes of 10 ms in turn to 64 slots. Its heir finds those that are `there`, 11 s after the event."""
     directory = os.path.join(root, name)
     os.makedirs(directory)
-    story = Story(drillfile.load(os.path.join(lab_paths.DRILL, "drills", "home-lost.drill")))
+    story = Story(drillfile.load(os.path.join(folders.DRILL, "drills", "home-lost.drill")))
     story.logs = {w: os.path.join(directory, w + ".log") for w in ("local", "successor")}
     writer, heir = map(oplog.Log, story.logs.values())
     for seq in range(1, 501):

@@ -14,7 +14,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 import guest_image
 from cluster import Failure, mounts, wait_for
 from drill import drillfile, guard, netns, run_id, vm
@@ -209,7 +210,7 @@ def kernel(root):
 
 
 def handling(bindir, root):
-    with open(os.path.join(lab_paths.TOPOLOGIES, "triangle.conf")) as triangle, \
+    with open(os.path.join(folders.TOPOLOGIES, "triangle.conf")) as triangle, \
             open(os.path.join(root, "small.conf"), "w") as small:   # a server of each kind in a site
         small.write(re.sub(r"(?m)^(core|hint|access) = \d+", r"\1 = 1", triangle.read()))
     bad_files(root, GOOD)

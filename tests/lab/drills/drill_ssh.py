@@ -14,7 +14,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Failure, run, wait_for
 from drill import bird, drillfile, guard, net, netns, oplog, topology
 from drill.guard import expect, says, step

@@ -7,10 +7,10 @@ import struct
 import threading
 import time
 
+from lab.durability.homes import Commit
+from lab.faults.own_files import start_apart
+from lab.operations.tenants import NFS, NfsClient, opaque
 from cluster import Failure, wait_for
-from homes import Commit
-from projects import NFS, NfsClient, opaque
-from two_rooms import start_apart
 from workload import PAGE, parse, record
 
 FILES, SLOTS = 12, 64

@@ -7,7 +7,7 @@ import re
 import signal
 from collections import namedtuple
 
-import lab_paths
+from lab import folders
 from cluster import Failure, run, wait_for
 from drill import faults, net, topology
 from drill.guard import expect
@@ -80,7 +80,7 @@ def start(servers):
 def distant(bindir, root, make=NetCluster):
     """Three sites 30 ms apart, with one machine each."""
     path = os.path.join(root, "three.conf")
-    with open(os.path.join(lab_paths.TOPOLOGIES, "triangle-30ms.conf")) as shipped, open(path, "w") as small:
+    with open(os.path.join(folders.TOPOLOGIES, "triangle-30ms.conf")) as shipped, open(path, "w") as small:
         small.write(re.sub(r"(?m)^(core|hint) = \d+", r"\1 = 1", shipped.read()))
     with net.Network(topology.load(path), os.path.join(root, "net"), bindir) as network:
         network.wait_converged(120)

@@ -10,9 +10,9 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import homes
 import guest_image
-import homes
 from cluster import run, wait_for
 from drill import guard, vm_worker
 from drill.guard import expect, step

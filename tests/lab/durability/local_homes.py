@@ -10,16 +10,16 @@ PART:  order     commits by FUSE and NFS in turn, some of which are only at home
 """
 
 import json
+import os
 import signal
 import sys
 
-import lab_paths  # noqa: F401
-import commits
-import homes
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import commits, homes
+from lab.durability.commits import FILES, Committer
+from lab.operations.draining import state
+from lab.restart import successors
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from commits import FILES, Committer
-from drain import state
 from drill.guard import expect, step
 
 LAG = 10

@@ -10,12 +10,11 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import homes
-import nfs
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import homes
+from lab.nfs import nfs_client, nfs_cluster
+from lab.nfs.lost_locks import LATE, NEW, OLD, begin, hear, is_refused, nfs_addresses, tell
 from cluster import Failure, wait_for
-from nfs_ghost import LATE, NEW, OLD, begin, hear, is_refused, nfs_addresses, tell
 
 LOGGED, IDLE, OUTSIDE = "vm/logged", "vm/idle", "outside"
 
@@ -48,7 +47,7 @@ def in_guest(address, shared, version):
 def test(cluster):
     version = (sys.argv[3:] or ["4.2"])[0]
     shared, home, elsewhere = os.path.join(cluster.root, "shared"), cluster.sites[0], cluster.mount(cluster.sites[2])
-    nfs_client.network(nfs.ADDRESS.values())
+    nfs_client.network(nfs_cluster.ADDRESS.values())
     cluster.start()
     os.makedirs(shared)
     os.mkdir(f"{cluster.mount(home)}/vm")
@@ -66,7 +65,7 @@ def test(cluster):
         if not guest.ended():
             homes.kill(cluster.of(site=home))
             group.take_over()
-            nfs.lead(*nfs_addresses(cluster))
+            nfs_cluster.lead(*nfs_addresses(cluster))
             tell(shared, "taken")
         print(guest.wait(600))
     finally:
@@ -78,4 +77,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    nfs_client.main(test, nfs.NfsCluster, in_guest)
+    nfs_client.main(test, nfs_cluster.NfsCluster, in_guest)

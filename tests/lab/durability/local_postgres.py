@@ -12,15 +12,14 @@ import random
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import homes
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import homes, postgres
+from lab.faults.file_systems import FileSystem
 import isolate
-import postgres
 from cluster import Cluster, Failure
 from drill import guard
 from drill.guard import expect, step
 from drill.servers import NetCluster
-from file_systems import FileSystem
 
 ROUNDS = int(os.environ.get("ROUNDS", "20"))
 SEED = int(os.environ.get("SEED", "1"))

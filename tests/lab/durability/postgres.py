@@ -7,8 +7,8 @@ import subprocess
 import threading
 import time
 
+from lab.durability.homes import Commit
 from cluster import Failure, run, wait_for
-from homes import Commit
 
 PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin/postgres"), default="").removesuffix("postgres")
 AS_POSTGRES = ["setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups", "--pdeathsig", "keep"]

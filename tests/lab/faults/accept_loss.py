@@ -11,36 +11,15 @@ usage: accept_loss.py BINDIR DIRECTORY
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.lost_reads import put, read_within
 from cluster import Cluster, Failure, main_guard, wait_for
 
 PAGE = 4096
 BLOCKS = 3 * (4 << 20)      # bytes: three blocks
-
-
-def put(path, data, off=0):
-    fd = os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
-    try:
-        os.pwrite(fd, data, off)
-        os.fsync(fd)
-    finally:
-        os.close(fd)
-
-
-def read_within(path, seconds):
-    """The file's bytes, None if they do not come in time."""
-    with subprocess.Popen(["cat", path], stdout=subprocess.PIPE) as p:
-        try:
-            data, _ = p.communicate(timeout=seconds)
-        except subprocess.TimeoutExpired:
-            p.send_signal(signal.SIGKILL)
-            p.communicate()
-            return None
-    return data if p.returncode == 0 else None
 
 
 def recover(cluster, path, accept=False):

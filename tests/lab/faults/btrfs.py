@@ -10,13 +10,14 @@ import re
 import shutil
 import sys
 
-import lab_paths
-import last_write
-from cities import Cities, expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.faults import last_write
+from lab.faults.filling import OPTIONS, Btrfs, Story
+from lab.install.cities import Cities, expect
 from cluster import Cluster, main_guard, run, wait_for
-from starved import OPTIONS, Btrfs, Story
 
-PAGE = os.path.join(lab_paths.SOURCE, "docs/how-to/zfs-and-btrfs.md")
+PAGE = os.path.join(folders.SOURCE, "docs/how-to/zfs-and-btrfs.md")
 SNAPSHOTS = "is on btrfs, where a server cannot write once others fill the file system after a snapshot"
 COPIED = "is on btrfs, and its files are copied on write"
 

@@ -16,16 +16,15 @@ import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
-from alarms import warns
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.buffered_writes import INLINE_MAX, OLD, stand_still, synced_file
+from lab.monitoring.alerting import warns
+from lab.monitoring.watching import need, serve_http
+from lab.posix.posix_calls import expect, fails, read
+from lab.restart.successors import kill, log_of
 from cluster import Cluster, main_guard, wait_for
-from posix_calls import expect, fails, read
-from successors import kill, log_of
-from watching import need, serve_http
 
-OLD = b"o" * 65536
 BUFFERS_FROM = 4 << 30      # in the keeper's memory; the copies before that are not used any more
-INLINE_MAX = 952            # ... but for those of writes up to this length, in the ledger
 NO_BUFFER = 0xffffffff
 # Where, from `off`, and which bit changes.
 FIELDS = {"file": (-16, 1), "file-high": (-16, 1 << 40), "offset": (0, 4096), "length": (8, 1 << 50)}
@@ -65,18 +64,6 @@ def damage_field(server, at, data, field):
         (off,) = (found for mark in known for found in places_of(memory.fileno(), mark, 0))
         (value,) = struct.unpack("Q", os.pread(memory.fileno(), 8, off + place))
         os.pwrite(memory.fileno(), struct.pack("Q", value ^ bit), off + place)
-
-
-def stand_still(server):
-    os.kill(server.pid(), signal.SIGSTOP)
-    wait_for(f"{server} to stand still", lambda: b"\nState:\tT" in read(f"/proc/{server.pid()}/status"), 30, 0.005)
-
-
-def synced_file(cluster, name):
-    fd = os.open(f"{cluster.mount(cluster.sites[0])}/{name}", os.O_RDWR | os.O_CREAT)
-    os.write(fd, OLD)
-    os.fsync(fd)
-    return fd
 
 
 def was_refused(cluster, name, fd):

@@ -17,10 +17,11 @@ import shutil
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.file_systems import FILE_SYSTEM, MIB, FileSystem
+from lab.faults.filling import Writer, said_since_start
+from lab.posix.posix_calls import write_back
 from cluster import Cluster, Failure, main_guard, wait_for
-from file_systems import FILE_SYSTEM, MIB, FileSystem
-from posix_calls import write_back
 
 
 class Disk(FileSystem):
@@ -29,67 +30,6 @@ class Disk(FileSystem):
     def __init__(self, server, mib):
         super().__init__(os.path.join(server.cluster.root + "-disks", str(server).replace("/", "-")), mib)
         server.directory = os.path.join(self.mount, "server")
-
-
-class Writer:
-    """A file of random bytes; content is what was written, acked how much of it fsync confirmed."""
-
-    def __init__(self, path):
-        self.path, self.content, self.acked = path, bytearray(), 0
-
-    def write(self, mib):
-        """Appends and syncs every 4 MiB; MiB written before ENOSPC, which only open() and write() may give."""
-        try:
-            fd = os.open(self.path, os.O_WRONLY | os.O_CREAT)
-        except OSError as e:
-            if e.errno != errno.ENOSPC:  # of a name: no room in the catalog
-                raise Failure(f"open of {self.path}: {e}") from None
-            return 0
-        done = 0
-        for done in range(mib):
-            data = os.urandom(MIB)
-            try:
-                n = os.pwrite(fd, data, len(self.content))
-            except OSError as e:
-                if e.errno != errno.ENOSPC:
-                    raise Failure(f"write to {self.path}: {e}") from None
-                break
-            self.content += data[:n]
-            if n < MIB:
-                break
-            if done % 4 == 3:
-                self.sync(fd)
-        else:
-            done = mib
-        self.sync(fd)
-        os.close(fd)
-        return done
-
-    def overwrite(self, offset, data):
-        """An errno, 0 when it was taken."""
-        fd = os.open(self.path, os.O_WRONLY)
-        try:
-            os.pwrite(fd, data, offset)
-            self.content[offset:offset + len(data)] = data
-        except OSError as e:
-            return e.errno
-        finally:
-            self.sync(fd)
-            os.close(fd)
-        return 0
-
-    def sync(self, fd):
-        try:
-            os.fsync(fd)
-        except OSError as e:
-            raise Failure(f"fsync of {self.path} after successful writes: {e}") from None
-        self.acked = len(self.content)
-
-    def check(self, mount):
-        with open(os.path.join(mount, os.path.basename(self.path)), "rb") as f:
-            found = f.read()
-        if found != self.content:
-            raise Failure(f"{f.name}: {len(found)} bytes, not the {len(self.content)} that were written")
 
 
 class Lab:
@@ -187,11 +127,6 @@ def mapped(lab):
             if not no_space(os.fsync, f.fileno()):
                 raise Failure("fsync knows nothing of stores to a mapping for which there was no space")
     os.unlink(path)
-
-
-def said_since_start(server, event):
-    """Other lines may have come behind it."""
-    return event in server.log_tail(10000).rpartition(f"{server.kind}.up:")[2]
 
 
 def capacity(lab):

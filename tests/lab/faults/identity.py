@@ -11,7 +11,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, copy_of, has_ended, main_guard, run, wait_for
 
 

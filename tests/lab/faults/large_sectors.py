@@ -11,9 +11,9 @@ import shutil
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.file_systems import FileSystem
 import isolate
-from file_systems import FileSystem
 
 TESTS = ["kill_all.py", "rescue.py", "restore.py"]
 SMALL = {"LAB_SMALL": "yes", "ROUNDS": "2"}

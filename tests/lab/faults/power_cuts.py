@@ -8,10 +8,10 @@ import os
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
-import kill_all
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults import kill_rounds
+from lab.faults.file_systems import FileSystem
 from cluster import Cluster, Failure, main_guard
-from file_systems import FileSystem
 
 
 class Powered(Cluster):
@@ -36,7 +36,7 @@ def test(cluster):
     shutil.rmtree(cluster.root + "-disks", ignore_errors=True)
     cluster.disk.make()
     try:
-        kill_all.test(cluster)
+        kill_rounds.test(cluster)
     finally:
         cluster.disk.remove()
     if not cluster.lost:

@@ -10,11 +10,11 @@ import random
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import Rescue, images, make_targets, quick_dump, refused, wait_for_images
+from lab.posix.posix_calls import MIB, PAGE, Opened, expect, pattern, read, write
+from lab.released.released_tree import Tree
 from cluster import Cluster, main_guard
-from posix_calls import MIB, PAGE, Opened, expect, pattern, read, write
-from released_tree import Tree
-from rescuing import Rescue, images, make_targets, quick_dump, refused, wait_for_images
 
 SEED = os.environ.get("SEED", "1")
 ROUNDS = int(os.environ.get("ROUNDS", "0"))    # of further changes to the tree

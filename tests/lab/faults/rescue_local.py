@@ -12,14 +12,14 @@ import random
 import signal
 import sys
 
-import lab_paths  # noqa: F401
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import Rescue, make_targets
+from lab.faults.restoring import append, bring_back, says, start_core
+from lab.posix.posix_calls import PAGE, expect, fallocate, read
+from lab.released import upgrading
 from cluster import PROGRAM, Cluster, main_guard, run, wait_for
 from drill import lost_votes
 from drill.lost_votes import at
-from posix_calls import PAGE, expect, fallocate, read
-from restore import append, bring_back, says
-from rescuing import Rescue, make_targets
 
 BLOCK = 1 << 20
 PUNCH = 3       # FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE
@@ -79,12 +79,6 @@ def group(cluster):
     return json.loads(cluster.distcloud("--json", "durability", "show", "/vm", well=(0, 1)))["groups"][0]
 
 
-def start_core(core):
-    ups = read(f"{core.base}.log").count(b" core.up: ")
-    core.start()
-    wait_for(f"{core} to start", lambda: read(f"{core.base}.log").count(b" core.up: ") > ups)
-
-
 def restore(cluster, image, cores):
     """The findings of the report, by paths."""
     for core in cores:
@@ -113,7 +107,7 @@ def with_home(cluster, disk, ino, images):
         others = Rescue(cluster, cores[1:], "--image", image, well=(1,))
         disk.is_rescued(others, "may be old", disk.flushed, DOUBT)
         expect("the verdicts of files without a log", [others.verdict(i) for i in ino], ["certain", idle])
-    release_refuses(cluster, cores[0], upgrade.programs_of(sys.argv[3]))
+    release_refuses(cluster, cores[0], upgrading.programs_of(sys.argv[3]))
     expect("the report with all disks", restore(cluster, images[0], cores), {})
     expect("whether all commits are there", read(f"{cluster.mount(cluster.sites[2])}/vm/disk") == disk.data, True)
     cluster.distcloud("catalog", "finish")

@@ -13,10 +13,10 @@ import shutil
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import make_targets, rescue_argv, wait_for_images
+from lab.posix.posix_calls import Opened, read
 from cluster import Cluster, Failure, Server, main_guard, run, wait_for
-from posix_calls import Opened, read
-from rescuing import make_targets, rescue_argv, wait_for_images
 
 SEED = int(os.environ.get("SEED", "991"))
 STORY = (sys.argv[3:] or ["grown"])[0]

@@ -6,9 +6,9 @@ import itertools
 import os
 import subprocess
 
+from lab.posix.posix_calls import expect, read
+from lab.released.released_dump import compare, dump
 from cluster import Failure, run, wait_for
-from posix_calls import expect, read
-from released_dump import compare, dump
 
 NOT_RESCUED = ("ino", "ctime_ns", "blocks", "extents", "entries", "access of")
 NUMBERS = itertools.count()

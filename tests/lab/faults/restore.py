@@ -23,16 +23,18 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.faults.rescuing import state_of, wait_for_images
+from lab.faults.restoring import append, bring_back, says
+from lab.operations.draining import state
+from lab.posix.posix_calls import Opened, expect, read, write
 import isolate
 import workload
 from cluster import DISK, PROGRAM, Cluster, Failure, main_guard, run, wait_for
-from drain import state
 from drill import guard, lost_votes, net, topology
-from drill.servers import NetCluster
 from drill.lost_votes import at
-from posix_calls import Opened, expect, read, write
-from rescuing import state_of, wait_for_images
+from drill.servers import NetCluster
 
 FILES = int(os.environ.get("FILES", "20000"))
 SEED = int(os.environ.get("SEED", "1"))
@@ -57,15 +59,6 @@ class File:
 
 def step(text):
     print(f"{time.monotonic() - BEGAN:5.0f} s  {text}", flush=True)
-
-
-def append(path, data):
-    """Returns the inode's number."""
-    with Opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND) as fd:
-        if data:
-            os.write(fd, data)
-            os.fsync(fd)
-        return os.fstat(fd).st_ino
 
 
 def content(dice):
@@ -197,11 +190,6 @@ def collected_by(cluster, core):
 
 def collected(cluster, but=None):
     return sum(collected_by(cluster, s) for s in cluster.of("core") if s is not but)
-
-
-def says(said, *words):
-    if not all(w in said for w in words):
-        raise Failure(f"{words} is not in:\n{said}")
 
 
 def fences(cluster):
@@ -373,16 +361,6 @@ def survivor(cluster):
     expect("the file without the first site", read(f"{cluster.mount(cluster.sites[2])}/kept"), b"old and new")
 
 
-def bring_back(cluster):
-    """After a restore on the first hint server. Returns its report's lines."""
-    first = cluster.of("hint")[0]
-    first.start()
-    for s in cluster.of("access"):
-        lost_votes.rejoin(s)
-    cluster.wait_mounted()
-    return lost_votes.lines_of(lost_votes.report_of(first))
-
-
 def older(cluster):
     def upgrade(core):
         core.stop()
@@ -468,7 +446,7 @@ def gaps(cluster):
 
 
 def far(bindir, root):
-    with net.Network(topology.load(os.path.join(lab_paths.TOPOLOGIES, "triangle-30ms.conf")), root, bindir) as network:
+    with net.Network(topology.load(os.path.join(folders.TOPOLOGIES, "triangle-30ms.conf")), root, bindir) as network:
         network.wait_converged(60)
         cluster = NetCluster(network, OPTIONS)
         try:

@@ -12,32 +12,9 @@ import json
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.spoiling import PAGE, page, spoil
 from cluster import Cluster, Failure, main_guard, wait_for
-
-PAGE = 4096
-
-
-def page(i):
-    return (b"page %08d " % i) * (PAGE // 14) + bytes(PAGE % 14)
-
-
-def spoil(server, wanted, every):
-    """Overwrites every n-th stored page that `wanted` knows in the server's data file."""
-    count = spoiled = 0
-    with open(os.path.join(server.base, "data"), "r+b", buffering=0) as f:
-        at = 0
-        while chunk := f.read(PAGE):
-            if chunk in wanted:
-                count += 1
-                if count % every == 0:
-                    f.seek(at)
-                    f.write(os.urandom(PAGE))
-                    spoiled += 1
-                f.seek(at + PAGE)
-            at += PAGE
-        os.fsync(f.fileno())
-    return spoiled
 
 
 def lose(cluster, first, last, pages):

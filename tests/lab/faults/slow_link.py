@@ -10,7 +10,8 @@ usage: slow_link.py BINDIR DIRECTORY
 import os
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import wait_for
 from drill import guard, net, topology
 from drill.guard import expect, step
@@ -70,7 +71,7 @@ def repaired(n, cluster):
 
 
 def test(bindir, root):
-    t = topology.load(os.path.join(lab_paths.TOPOLOGIES, "triangle.conf"))
+    t = topology.load(os.path.join(folders.TOPOLOGIES, "triangle.conf"))
     for site in t.sites.values():
         site.servers["hint"] = 1
     for link in t.links.values():

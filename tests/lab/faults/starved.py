@@ -5,101 +5,15 @@ on it say so, lose nothing, start and stop, serve reads, and go on by themselves
 usage: starved.py BINDIR DIRECTORY
 """
 
-import json
 import os
 import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
-from cluster import Cluster, Failure, copy_of, main_guard, run, wait_for
-from file_systems import MIB, FileSystem
-from full_disk import Writer, said_since_start
-
-OPTIONS = {"core": {"journal": "16MiB", "capacity": "512MiB"}}
-
-
-class Btrfs(FileSystem):
-    """With a subvolume for these servers."""
-
-    def __init__(self, cluster, servers):
-        super().__init__(f"{cluster.root}-disks/{servers[0].site}", 320, "btrfs", 4096)
-        self.servers = servers
-        for s in servers:
-            s.directory = f"{self.mount}/servers/{s.name}"
-
-    def make(self):
-        super().make()
-        run(["btrfs", "subvolume", "create", f"{self.mount}/servers"])
-
-    def starve(self):
-        run(["btrfs", "subvolume", "snapshot", f"{self.mount}/servers", f"{self.mount}/snapshot"])
-        self.fill()
-
-
-class Story:
-    """`disk` has the first site's core and hint server."""
-
-    def __init__(self, cluster, disk):
-        self.cluster, self.disk, self.files = cluster, disk, []
-        (self.core,), (self.hint,) = cluster.of("core", cluster.sites[0]), cluster.of("hint", cluster.sites[0])
-
-    def write(self, mib):
-        f = Writer(f"{self.cluster.mount(self.cluster.sites[1])}/f{len(self.files)}")
-        self.files.append(f)
-        if f.write(mib) < mib:
-            raise Failure(f"ENOSPC for {f.path}")
-        return f
-
-    def check(self, sites):
-        for site in sites:
-            for f in self.files:
-                f.check(self.cluster.mount(site))
-
-    def problems(self):
-        try:
-            return {(p["code"], p.get("server")) for p in self.cluster.status().get("problems", [])}
-        except Failure:     # during an election
-            return set()
-
-    def wait_named(self, code, server, meanwhile=lambda: None):
-        wait_for(f"status to say {code} of {server}", lambda: meanwhile() or (code, server.id) in self.problems(), 60, 0.3)
-
-    def keep_busy(self):
-        """Blocks that come free late are taken, too."""
-        self.disk.fill()
-        self.write(1)
-
-    def reads_of_core(self):
-        return json.loads(self.cluster.distcloud("--json", "server", "show", str(self.core.id)))["replica"]["reads"]
-
-    def without_room(self):
-        self.wait_named("disk-starved", self.core, self.keep_busy)
-        self.wait_named("hint-full", self.hint, self.keep_busy)
-        wait_for(f"the log of {self.core} to say what is wrong", lambda: said_since_start(self.core, "core.starved"), 60, 0.3)
-        print("status and log name the servers; writes go on", flush=True)
-
-    def restarts(self, old):
-        """`old` was written while there was room, and the first site has not read it."""
-        for end in ("stop", "kill"):
-            for s in (self.core, self.hint):
-                getattr(s, end)()
-            self.disk.fill()
-            for s in (self.core, self.hint):
-                s.start()
-            wait_for(f"{self.core} to get a session", lambda: said_since_start(self.core, "session.up"), 60, 0.2)
-            self.wait_named("disk-starved", self.core)
-        old.check(self.cluster.mount(self.cluster.sites[0]))
-        if self.reads_of_core() == 0:
-            raise Failure(f"{self.core} has served no read since its start")
-        print("stopped, killed and started without room: reads are served", flush=True)
-
-    def with_room(self):
-        self.cluster.wait_healthy()
-        self.cluster.of("core")[2].kill()
-        self.write(2)
-        self.check(self.cluster.sites)
-        print("room again: healthy, and its replicas count", flush=True)
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.file_systems import MIB
+from lab.faults.filling import OPTIONS, Btrfs, Story, Writer
+from cluster import Cluster, Failure, copy_of, main_guard, run
 
 
 def advice(cluster, config, *words):

@@ -14,10 +14,10 @@ import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
-import two_sites
-from cluster import Cluster, Failure, PROGRAM, main_guard, wait_for
-from watching import host, request, serve_http
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import host, request, serve_http
+from lab.posix import site_workers
+from cluster import PROGRAM, Cluster, Failure, main_guard, wait_for
 from workload import PAGE, Writer, check, map_file, parse, record
 
 SECONDS = float(os.environ.get("SECONDS", "10"))
@@ -44,8 +44,8 @@ def mappings(cluster, seconds):
             view.flush(slot * PAGE, PAGE)
             last[slot] = (n, state["seq"], slot)
             state["seq"] += 1
-        return two_sites.Worker(step)
-    two_sites.run_workers("mappings", [worker(0), worker(1)], seconds)
+        return site_workers.Worker(step)
+    site_workers.run_workers("mappings", [worker(0), worker(1)], seconds)
     with open(path[0], "rb") as f:
         data = f.read()
     for slot, what in last.items():
@@ -73,7 +73,7 @@ def listings(cluster, seconds):
                 entry.stat()
             except FileNotFoundError:
                 pass
-    two_sites.run_workers("listings", [two_sites.Worker(change), two_sites.Worker(look)], seconds)
+    site_workers.run_workers("listings", [site_workers.Worker(change), site_workers.Worker(look)], seconds)
     if sorted(os.listdir(here)) != sorted(os.listdir(there)):
         raise Failure("two sites list different names at the end")
 
@@ -101,8 +101,8 @@ def pages(cluster, seconds):
                 if request(host(hint), path)[0] not in (200, 503):
                     raise Failure(f"{hint} does not serve {path}")
             time.sleep(0.3)
-        return two_sites.Worker(step)
-    two_sites.run_workers("pages", [reader(hint) for hint in cluster.of("hint")], seconds)
+        return site_workers.Worker(step)
+    site_workers.run_workers("pages", [reader(hint) for hint in cluster.of("hint")], seconds)
 
 
 def kill_and_restart(cluster, seconds):
@@ -113,7 +113,7 @@ def kill_and_restart(cluster, seconds):
     server.start()
 
 
-PARTS = [two_sites.appends, two_sites.overwrites, two_sites.readers, two_sites.names,
+PARTS = [site_workers.appends, site_workers.overwrites, site_workers.readers, site_workers.names,
          mappings, listings, syncs, pages, kill_and_restart]
 
 

@@ -6,7 +6,6 @@ usage: two_rooms.py BINDIR DIRECTORY [FAULT...]
 
 ROUNDS=N does each fault so often, and also demands that the surviving room's writer waits 2 s at most."""
 
-import ctypes
 import json
 import os
 import subprocess
@@ -14,7 +13,9 @@ import sys
 import threading
 import time
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.faults.own_files import start_apart
 import workload
 from cluster import Failure, wait_for
 from drill import faults, guard, net, topology
@@ -28,19 +29,6 @@ ROUNDS = int(os.environ.get("ROUNDS", 0))
 WAIT_MAX = 2.0
 STEADY_AFTER = 6        # until then a cut link is not told from a hint server that has just come
 WITNESS_BYTES = 512 << 20
-CLONE_FILES = 0x400
-
-
-def start_apart(thread):
-    """With descriptors of its own. A command that inherited one would close it, and wait for a room that is cut off."""
-    run, apart = thread.run, threading.Event()
-    def run_apart():
-        ctypes.CDLL(None).unshare(CLONE_FILES)
-        apart.set()
-        run()
-    thread.run = run_apart
-    thread.start()
-    apart.wait()
 
 
 class Load(threading.Thread):
@@ -175,7 +163,7 @@ def check_witness(cluster):
 
 
 def test(bindir, root):
-    t = topology.load(os.path.join(lab_paths.TOPOLOGIES, "two-rooms.conf"))
+    t = topology.load(os.path.join(folders.TOPOLOGIES, "two-rooms.conf"))
     with net.Network(t, os.path.join(root, "net"), bindir) as network:
         network.wait_converged(60)
         cluster = NetCluster(network, {"hint": {"recover_after": "1s"}})

@@ -12,9 +12,9 @@ import platform
 import struct
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import expect, read, write
 from cluster import Cluster, Failure, main_guard, run
-from posix_calls import expect, read, write
 
 SETUP, ENTER, REGISTER = 425, 426, 427      # on all architectures
 LOAD_NUMBER, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06

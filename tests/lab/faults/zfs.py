@@ -17,14 +17,14 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults import last_write
+from lab.faults.file_systems import MIB
+from lab.faults.filling import OPTIONS, Story
 import guest_image
-import last_write
 import qemu
 import workload
 from cluster import Cluster, Failure, Server, main_guard, run, wait_for
-from file_systems import MIB
-from starved import OPTIONS, Story
 
 POOL_MIB, QUOTA_MIB = 512, 96
 SLOW_SECONDS = 600

@@ -8,12 +8,13 @@ import os
 import shutil
 import sys
 
-import lab_paths
-import cities as world
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.install import cities as world
+from lab.install.bootstrapped import SKIPPED
 from cluster import run
-from join import SKIPPED
 
-ROOT = lab_paths.SOURCE
+ROOT = folders.SOURCE
 
 
 class Fresh:

@@ -17,15 +17,16 @@ import re
 import shutil
 import sys
 
-import lab_paths
-import cities as world
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.install import cities as world
+from lab.install.cities import expect
 import guest_image
 import qemu
-from cities import expect
 from cluster import Failure, run, wait_for
 from drill import netns
 
-ROOT = lab_paths.SOURCE
+ROOT = folders.SOURCE
 SKIPPED = 77
 NEEDED = ("qemu-system-aarch64", "debootstrap", "cpio", "depmod")
 SUITE, KERNEL = "trixie", "linux-image-arm64-16k"

@@ -7,16 +7,17 @@ usage: [PACKAGE=FILE] boot_guests.py BINDIR DIRECTORY      exit status 77: no sy
 libvirt is real, and its autostart guest has a disk by NBD. Units of Proxmox VE's names and order stand in for that.
 """
 
+import os
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.bootstrapped import SKIPPED
+from lab.install.cities import expect
+from lab.install.containers import Container, Systems
+from lab.install.page_reader import IMAGES, Reader
 from cluster import run, wait_for
-from how_to import IMAGES, Reader
-from join import SKIPPED
-from with_systemd import Container, Systems
 
 TRIES_ONCE = f"timeout 30 dd if=/dev/zero of={IMAGES}/%N bs=4k count=1 conv=fsync"
 PROXMOX = {"pveproxy": ("remote-fs.target ssh.service", "true"), "pve-ha-lrm": ("pveproxy.service", TRIES_ONCE),

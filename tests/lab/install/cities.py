@@ -14,11 +14,10 @@ import subprocess
 import sys
 import threading
 
-import lab_paths  # noqa: F401
+from lab.install.machine import Machine
 import failed
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drill import netns
-from machine import Machine
 
 ALL_PACKETS = 3
 SO_RCVBUFFORCE = 33

@@ -5,17 +5,15 @@ that runs or is off. The clone leaves, and joins as a new machine.
 usage: clone.py BINDIR DIRECTORY
 """
 
+import os
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import Writer, expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.cities import Writer, expect
+from lab.install.without_systemd import FAILED, START, stop
 from cluster import wait_for
-
-FAILED = (2,)
-START = ("distcloud-{0} --config /etc/distcloud/distcloud.conf --name {0} </dev/null >>/var/log/distcloud/{0}.log 2>&1 & "
-         "echo $! >/run/distcloud/{0}.pid")
 
 
 def copy(original, clone):
@@ -25,10 +23,6 @@ def copy(original, clone):
                          "etc/distcloud var/lib/distcloud srv || [ $? = 1 ]")
     subprocess.run(clone.argv("rm -f /etc/distcloud/*.left; mkdir -p /run/distcloud /var/log/distcloud; tar -C / -x"), check=True,
                    input=subprocess.run(pack, stdout=subprocess.PIPE, check=True).stdout)
-
-
-def stop(host, name):
-    host.stop(name)
 
 
 def cluster_of(first):

@@ -18,23 +18,19 @@ PART instead:  replace   disk replace, in the same place and in another one
 
 import json
 import os
-import pty
 import re
 import socket
-import subprocess
 import sys
 import urllib.error
 import urllib.request
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import Writer, expect, tokens_in
-from clone import START, stop as stop_in_order
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.administering import CONFIG, NO, USAGE, Guest, answered, remedy, state, stop, valid_certs
+from lab.install.bootstrapped import FAILED, killed_when, lose, three
+from lab.install.cities import Writer, expect, tokens_in
+from lab.install.without_systemd import START, stop as stop_in_order
 from cluster import wait_for
-from join import FAILED, killed_when, lose, three
-
-NO, USAGE = (1,), (64,)
-CONFIG = "/etc/distcloud/distcloud.conf"
 
 
 def cluster(cities, options=("", "", "")):
@@ -49,18 +45,6 @@ def cluster(cities, options=("", "", "")):
     return hosts
 
 
-def answered(host, command, answer):
-    """The exit code and output of a command that asks at a terminal."""
-    ours, theirs = pty.openpty()
-    os.write(ours, f"{answer}\n".encode())
-    done = subprocess.run(host.argv(command), stdin=theirs, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=120)
-    os.close(ours)
-    os.close(theirs)
-    expect("Go on?" in done.stdout, f"{command} does not ask:\n{done.stdout}")
-    return done.returncode, done.stdout
-
-
 def killed_after(host, command, words):
     killed_when(host, command, f"grep -q '{words}' /run/said")
 
@@ -73,33 +57,6 @@ def killed_at(host, command, words):
              f"until stops=$(grep -c 'stopped by SIGSTOP' /run/stops); grep -q '{words}' /run/said; do "
              "kill -0 $! || { cat /run/said; exit 1; }; [ $stops = $seen ] || kill -CONT $!; seen=$stops; sleep 0.02; done; "
              "kill -9 $!")
-
-
-def stop(host, name):
-    host.stop(name, "KILL")
-
-
-def state(host, server):
-    return {s["id"]: s["state"] for s in host.json("status")["servers"]}.get(server)
-
-
-def valid_certs(host):
-    return sorted(c["id"] for c in host.json("cert show")["certs"] if c["state"] != "revoked" and c["kind"] != "admin")
-
-
-class Guest:
-    """Keeps an image open for writing."""
-
-    def __init__(self, host, path):
-        self.process = subprocess.Popen(
-            host.argv(f"exec 3<>{path}; head -c 2M /dev/urandom >&3; sync {path}; md5sum <{path}; exec cat"),
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.sum = self.process.stdout.readline()
-        expect(self.sum, "the guest has not started")
-
-    def end(self):
-        self.process.stdin.close()
-        self.process.wait(60)
 
 
 # --- without PART ---
@@ -408,13 +365,6 @@ def backlog(cities):
 
 
 # --- old ---
-
-def remedy(host, code, server):
-    """The first command of that problem's remedy."""
-    check = wait_for(f"{code} of server {server}", lambda: next(
-        (c for c in host.json("status").get("checks", []) if (c["code"], c["server"]) == (code, server)), None), 90, 0.3)
-    return re.search("distcloud .*?(?= on its machine)", check["remedy"])[0]
-
 
 def old_disk_returns(first, second):
     lose_disk(second)

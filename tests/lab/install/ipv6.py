@@ -6,16 +6,17 @@ usage: ipv6.py BINDIR DIRECTORY
 """
 
 import http.client
+import os
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-import nfs_client
-from cities import Writer, expect, tokens_in
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.administering import CONFIG, USAGE, valid_certs
+from lab.install.bootstrapped import FAILED, SKIPPED
+from lab.install.cities import Writer, expect, tokens_in
+from lab.nfs import nfs_client
 from cluster import run, wait_for
-from daily import CONFIG, FAILED, USAGE, valid_certs
 from drill import netns
-from join import SKIPPED
 
 FIRST, SECOND, THIRD = "2001:db8:1:1::10", "2001:db8:2222:3333:4444:5555:6666:7777", "fd00:3::10"
 NEIGHBOUR, CLIENT = "2001:db8:1:1::20", "2001:db8:9::2"

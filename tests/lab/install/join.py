@@ -21,47 +21,12 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 
-import lab_paths
-import cities as world
-from cities import Writer, expect, tokens_in
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.bootstrapped import FAILED, FOURTH, SITES, SKIPPED, faketime, follow_page, killed_when, lose, three
+from lab.install.cities import Writer, expect, tokens_in
 from cluster import run, wait_for
-from setup import read_page, sites_of
-
-PAGE = os.path.join(lab_paths.SOURCE, "docs/tutorial/three-sites.md")
-SITES = sites_of(PAGE)
-FOURTH = "198.18.0.10"
-FAILED = (2,)
-SKIPPED = 77
-
-
-def commands(section):
-    (lines,) = [lines for title, _, lines in read_page(PAGE)[1] if title.startswith(section)]
-    return lines
-
-
-def follow_page(hosts):
-    """The seconds that bootstrap took, and both joins."""
-    (bootstrap,), joins, use = commands("2. "), commands("3. "), commands("4. ")
-    began = time.monotonic()
-    tokens = tokens_in(hosts[0].says(bootstrap, "becomes the new site hiroshima"))
-    bootstrapped = time.monotonic()
-    hosts[1].says(joins[0].replace("TOKEN", tokens[0]), "will commit about", "has the only vote",
-                  "would be lost with the other site")
-    expect(hosts[0].voters() == ["hiroshima"], "two machines have two votes")
-    hosts[2].run(joins[1].replace("TOKEN", tokens[1]))
-    joined = time.monotonic()
-    hosts[2].voters_have_key()
-    expect(hosts[0].voters() == sorted(SITES), f"the votes are in {hosts[0].voters()}")
-    said = [host.run(line) for line, host in zip(use, hosts[1:])]
-    expect(said[-1] == "hello\n", f"{use[-1]} says {said[-1]!r}")
-    hosts[2].healthy(9)
-    return bootstrapped - began, joined - bootstrapped, tokens
-
-
-def three(cities):
-    return [cities.installed(name[0] + "1", address) for name, address in SITES.items()]
 
 
 # --- make test-all ---
@@ -125,21 +90,6 @@ def strange_files_stay(new, token):
     new.run("mkdir -p /srv/distcloud/tls; cd /srv/distcloud; echo mine | tee tls/cert.pem lock data")
     new.says(f"distcloud join {token}", "starting over", "/srv/distcloud is not empty", well=FAILED)
     new.run("cd /srv/distcloud; rm tls/cert.pem lock data; rmdir tls")
-
-
-def killed_when(host, command, condition):
-    """strace stops the command after each sync and each wait for a child, so it cannot run away from a shell that is late.
-    Its output is in /run/said."""
-    host.run(f": >/run/said; strace -D -qq -o /dev/null -e trace=fsync,wait4 -e inject=fsync,wait4:signal=STOP env {command} "
-             f">/run/said 2>&1 & until {condition}; do kill -CONT $! || {condition} || {{ cat /run/said; exit 1; }}; "
-             "sleep 0.005; done; kill -9 $! || true")
-
-
-def faketime(ahead="+2y"):
-    """Words before a command, so that its clock is ahead; none without libfaketime. The C library is there
-    for its malloc: jemalloc and libfaketime wait for each other."""
-    return "".join(f"LD_PRELOAD={library}:libc.so.6 FAKETIME={ahead} FAKETIME_DONT_FAKE_MONOTONIC=1 "
-                   for library in glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[:1])
 
 
 def fourth_joins(hosts, new, token):
@@ -319,11 +269,6 @@ def follow_notes(host, said, servers):
     host.healthy(servers)
     certs = [c for c in host.json("cert show")["certs"] if c["state"] != "revoked"]
     expect(len(certs) == servers + len({c["id"] // 10 for c in certs if c["kind"] != "admin"}), f"{said}\nleaves {certs}")
-
-
-def lose(cities, host, other):
-    cities.destroy(host)
-    wait_for(f"{host.name}'s silence", lambda: sum(s["state"] != "up" for s in other.json("status")["servers"]) == 3, 60, 0.5)
 
 
 def replaced(cities, lost, other):

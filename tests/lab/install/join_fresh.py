@@ -12,21 +12,21 @@ import shutil
 import sys
 import time
 
-import lab_paths
-import boot
-import cities as world
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.install import boot_disk, cities as world
+from lab.install.bootstrapped import FOURTH, SITES, SKIPPED, follow_page
+from lab.install.cities import expect
 import guest_image
 import qemu
-from cities import expect
 from cluster import run
 from drill import netns
-from join import FOURTH, SITES, SKIPPED, follow_page
 
-ROOT = lab_paths.SOURCE
+ROOT = folders.SOURCE
 SUITES = sys.argv[3:] or ["bookworm", "trixie", "bookworm"]
 STEP_SECONDS = 60
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install"
-MODULES = [*boot.MODULES, "virtio_net", "vfat", "nls_cp437", "nls_ascii", "nls_utf8"]
+MODULES = [*boot_disk.MODULES, "virtio_net", "vfat", "nls_cp437", "nls_ascii", "nls_utf8"]
 NETWORK = """version: 1
 config:
   - type: physical
@@ -58,7 +58,7 @@ class Fresh:
         self.packages = {suite: os.path.join(ROOT, run(["make", "-s", "-C", ROOT, "package", f"SUITE={suite}"]).split()[-1])
                          for suite in sorted(set(SUITES))}
         self.hosts = [self.install(cities, name[0] + "1", suite) for name, suite in zip(SITES, SUITES)]
-        self.disk = boot.Disk(cities.directory)
+        self.disk = boot_disk.Disk(cities.directory)
         image = self.install(cities, "image", SUITES[0], "systemd-sysv udev ifupdown iproute2 cloud-init")
         # What the package depends on stays, since the guest reaches no mirror. It asks no metadata service either.
         image.run("dpkg -P distcloud; rm /usr/local/bin/systemctl /root/*.deb; : >/etc/machine-id; "
@@ -105,14 +105,14 @@ class Fresh:
     def watch(self, guest):
         first, began = self.hosts[0], time.monotonic()
         for name, user, most in (("hint", "distcloud", 3), ("core", "distcloud", 3), ("access", "root", 7)):
-            line = guest.expect(f"look {name} ", boot.BOOT_SECONDS)
+            line = guest.expect(f"look {name} ", boot_disk.BOOT_SECONDS)
             print(f"{time.monotonic() - began:.0f} s: {line}", flush=True)
             expect(line.split()[2] == user and float(re.search(r": (\d+\.\d)", line).group(1)) < most, line)
         expect(first.run("cat /datastore/guest") == "from the guest\n", "the guest's file has not come")
         expect("osaka" in first.members()[0], f"the cluster has {first.members()}")
         first.healthy(12)
         first.run("touch /datastore/seen")
-        line = guest.expect("left ", boot.BOOT_SECONDS)
+        line = guest.expect("left ", boot_disk.BOOT_SECONDS)
         print(f"{time.monotonic() - began:.0f} s: {line}", flush=True)
         expect(line == "left disabled disabled disabled", "the guest has left something behind")
         first.healthy(9)
@@ -131,7 +131,7 @@ class Fresh:
 
 
 if __name__ == "__main__":
-    missing = [name for name in (*boot.NEEDED, "mformat") if not shutil.which(name)]
+    missing = [name for name in (*boot_disk.NEEDED, "mformat") if not shutil.which(name)]
     if missing:
         print(f"not installed: {', '.join(missing)}")
         sys.exit(SKIPPED)

@@ -5,12 +5,13 @@ After a restore it leaves, and joins anew.
 usage: join_project.py BINDIR DIRECTORY
 """
 
+import os
 import re
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.cities import expect
 from cluster import wait_for
 
 FAILED = (2,)

@@ -5,13 +5,14 @@ on such a disk only with three machines, warns of one before that, and warns of 
 usage: large_disks.py BINDIR DIRECTORY
 """
 
+import os
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect, tokens_in
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.bootstrapped import three
+from lab.install.cities import expect, tokens_in
 from cluster import wait_for
-from join import three
 
 CUT = "is on a file system of 22.0 TiB, but a core server stores at most 16.0 TiB"
 OFFER, TWO, MEMORY = "can use the rest of that disk", "one disk can hold two replicas", "of memory is far too little"

@@ -8,17 +8,18 @@ With `leave`: the machines of the home leave, one under the writer, and one with
 That one waits until the file is recovered.
 """
 
+import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect, tokens_in
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.administering import stop
+from lab.install.bootstrapped import FOURTH, SITES
+from lab.install.cities import expect, tokens_in
+from lab.install.remedy_steps import told
 from cluster import wait_for
-from daily import stop
-from join import FOURTH, SITES
-from status_remedies import told
 
 FAILED = (2,)
 COMMITS = "while dd if=/dev/urandom of={} bs=4k count=1 conv=fsync,notrunc status=none; do echo >>/run/commits; sleep 0.1; done"

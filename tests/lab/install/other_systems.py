@@ -15,11 +15,12 @@ import subprocess
 import sys
 import tempfile
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import Failure, run
 
 ENTER = 'mount --bind "$0/os-release" /etc/os-release; mount --bind "$0/apt" /etc/apt; PATH=$0/bin:$PATH exec "$@"'
-INSTALL = f"{lab_paths.SOURCE}/.ci/install-packages"
+INSTALL = f"{folders.SOURCE}/.ci/install-packages"
 SOURCES = "deb file:/mirror {} main\n"
 
 
@@ -62,7 +63,7 @@ def with_libraries(directory):
 
 
 def main():
-    with open(f"{lab_paths.SOURCE}/CMakeLists.txt") as f:
+    with open(f"{folders.SOURCE}/CMakeLists.txt") as f:
         libraries = re.findall(r"pkg_check_modules\(\w+ REQUIRED (?:IMPORTED_TARGET )?(\w+)", f.read())
     for system, suite in ("ubuntu", "noble"), ("fedora", ""):
         found = on(system, suite, INSTALL, "--programs")

@@ -14,9 +14,9 @@ import shutil
 import sys
 import tempfile
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install.setup_page import RESTART, ROOT, Follower, follow
 from cluster import Failure, run, wait_for
-from setup import RESTART, ROOT, Follower, follow
 
 SKIPPED = 77
 FIRST_PACKAGE, WITHOUT_LEVELS = "8171c3a", "4a15d32"

@@ -8,7 +8,7 @@ import collections
 import os
 import re
 
-import lab_paths
+from lab import folders
 from cluster import Failure
 
 Step = collections.namedtuple("Step", "section place commands shown")
@@ -35,7 +35,7 @@ class Page:
 
     def __init__(self, name):
         self.name, self.steps, self.taken, self.xml = f"docs/{name}.md", [], set(), []
-        with open(os.path.join(lab_paths.SOURCE, self.name)) as f:
+        with open(os.path.join(folders.SOURCE, self.name)) as f:
             text = f.read()
         section = place = None
         for part in PARTS.finditer(text):

@@ -4,13 +4,14 @@
 usage: remedies.py BINDIR DIRECTORY alone | three     the machines of the cluster
 """
 
+import os
 import re
 import sys
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect
-from clone import FAILED, START, stop
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.cities import expect
+from lab.install.without_systemd import FAILED, START, stop
 from cluster import wait_for
 
 HINT, CORE, ACCESS = "/var/lib/distcloud/hint", "/srv/distcloud", "/var/lib/distcloud/access"

@@ -16,54 +16,19 @@ import os
 import re
 import sys
 
-import lab_paths
-import cities as world
-from cities import Writer, expect, tokens_in
-from clone import START
-from cluster import Failure, wait_for
-from daily import CONFIG, Guest, answered, state
-from how_to import mount_disk
-from join import FAILED, SITES, three
-
-sys.path.append(os.path.join(lab_paths.SOURCE, "tests/tidy"))
-from problems import commands  # noqa: E402
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install import cities as world
+from lab.install.administering import CONFIG, Guest, state
+from lab.install.bootstrapped import FAILED, SITES, three
+from lab.install.cities import Writer, expect, tokens_in
+from lab.install.page_reader import mount_disk
+from lab.install.remedy_steps import ends, follow, told, until
+from lab.install.without_systemd import START
+from cluster import wait_for
 
 HINT = "/var/lib/distcloud/hint"
 OTHERS_FILL = "setpriv --reuid distcloud dd if=/dev/zero of=/srv/distcloud/other bs=1M"     # root has a reserve
 COMMIT = "date | dd of=/datastore/{} conv=fsync status=none"
-
-
-def until(host, what, condition, seconds=60):
-    def holds():
-        status = host.json("status")
-        return status and condition(status["checks"])
-    try:
-        return wait_for(what, holds, seconds, 0.5)
-    except Failure as e:
-        raise Failure(f"{e}:\n{host.run('distcloud status', range(256))}") from None
-
-
-def told(host, code, *words):
-    """The remedy, which has these words."""
-    check = until(host, f"{code}, with {words} in its remedy", lambda checks: next(
-        (c for c in checks if c["code"] == code and all(w in c["remedy"] for w in words)), None))
-    print(f"{code}: {check['text']}: {check['remedy']}", flush=True)
-    return check["remedy"]
-
-
-def ends(host, *codes):
-    until(host, f"the end of {codes}", lambda checks: not any(c["code"] in codes for c in checks))
-    print(f"    ended: {', '.join(codes)}", flush=True)
-
-
-def follow(host, remedy, n=0, **blanks):
-    """Runs its n-th command, with the words in capitals filled in."""
-    command = re.sub(r"\b[A-Z]+\b", lambda blank: str(blanks[blank[0]]), commands(remedy)[n])
-    if not command.startswith("distcloud disk "):
-        return host.run(command)
-    code, said = answered(host, command, "yes")
-    expect(code == 0, f"{command} ends with {code}:\n{said}")
-    return said
 
 
 def start(host, *names):

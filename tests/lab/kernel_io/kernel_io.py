@@ -14,8 +14,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.restart import successors
 from cluster import Cluster, Failure, main_guard
 
 SECONDS = os.environ.get("SECONDS", "20")

@@ -13,7 +13,8 @@ import re
 import shlex
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders  # noqa: F401
 import cluster as lab
 import guest_image
 import qemu

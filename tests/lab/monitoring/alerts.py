@@ -20,10 +20,10 @@ import threading
 import time
 import urllib.parse
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import PORT, WEB, Writer, expect, host, need, request, serve_http
+from lab.operations.troubles import own_disk
 from cluster import Cluster, main_guard, run, wait_for
-from health import own_disk
-from watching import PORT, WEB, Writer, expect, host, need, request, serve_http
 
 FASTER = {r"for: \w+": "for: 4s", r"\[5m\]": "[8s]", r"\[1d\], 7 \* 86400": "[15s], 7 * 15",
           r"\[12h\] offset 12h": "[8s] offset 7s"}

@@ -6,9 +6,10 @@ usage: bbr_module.py BINDIR DIRECTORY
 """
 
 import os
+import sys
 
-import lab_paths  # noqa: F401
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client
 from cluster import Cluster, run, wait_for
 
 

@@ -7,8 +7,8 @@ import shutil
 import signal
 import subprocess
 
+from lab.monitoring.watching import expect, request
 from cluster import wait_for
-from watching import expect, request
 
 DRIVER_PORT = 9515
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",

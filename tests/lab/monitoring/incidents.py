@@ -5,24 +5,19 @@ server that is away meanwhile has one incident around them all. One that no hint
 usage: incidents.py BINDIR DIRECTORY [shutdown]     # instead: an orderly stop is told from a crash
 """
 
-import json
 import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import Writer, expect, incidents
+from lab.operations.troubles import put
+from lab.restart.successors import reload
 from cluster import Cluster, main_guard, wait_for
-from health import put
-from successors import reload
-from watching import Writer, expect
 
 HOST = os.uname().nodename
 RELOADS = 5
 EXACT_TO = 2    # seconds
-
-
-def incidents(cluster, words):
-    return [i for i in json.loads(cluster.distcloud("--json", "incidents")) if words in i["text"]]
 
 
 def has_times(incident, began, ended):

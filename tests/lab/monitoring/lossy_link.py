@@ -13,11 +13,11 @@ import re
 import sys
 import threading
 
-import lab_paths  # noqa: F401
-from check_network import SHARED, check, says
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.machines import expect, no_cluster, world_of
+from lab.operations.network_checks import SHARED, check, says
 from cluster import main_guard, run, wait_for
 from drill import hosts, netns
-from machines import expect, no_cluster, world_of
 
 LOSSY = {"hiroshima to kanazawa", "hiroshima to nara", "kanazawa to hiroshima", "kanazawa to nara"}
 FETCH = ("import http.client as h; c = h.HTTPConnection('10.3.0.1', 7280); c.request('GET', '/metrics'); "

@@ -19,10 +19,10 @@ import sys
 import termios
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import PORT, WEB, expect, host, need, request, scrape, serve_http, total
 import workload
 from cluster import Cluster, main_guard, run, wait_for
-from watching import PORT, WEB, expect, host, need, request, scrape, serve_http, total
 
 ODD = b'a"\\\n\x1b[2J\xff<b>'
 SHOWN = '/a"\\\\n\\x1b[2J\\xff<b>'

@@ -11,10 +11,10 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
-from browser import Browser
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.browser import Browser
+from lab.monitoring.watching import PORT, Writer, cut_off, expect, host, need, request, serve_http
 from cluster import Cluster, main_guard, wait_for
-from watching import PORT, Writer, cut_off, expect, host, need, request, serve_http
 
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
 MARKUP, MARKUP_SHOWN = "<img src=x onerror=alert(1)>\n\udcff.qcow2", "<img src=x onerror=alert(1)>\\n\\xff.qcow2"

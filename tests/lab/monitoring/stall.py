@@ -10,13 +10,13 @@ With `repair`: a file has a stale replica, and no access server runs that could 
 import os
 import sys
 
-import lab_paths  # noqa: F401
-from alarms import rings
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.spoiling import PAGE, page, spoil
+from lab.monitoring.alerting import rings
+from lab.monitoring.watching import expect, need, serve_http
+from lab.operations.draining import state
+from lab.operations.troubles import put
 from cluster import Cluster, main_guard, wait_for
-from drain import state
-from health import put
-from rot import PAGE, page, spoil
-from watching import expect, need, serve_http
 
 
 def test(cluster):

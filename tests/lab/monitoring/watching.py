@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import json
 import multiprocessing
 import os
 import re
@@ -92,3 +93,7 @@ def cut_off(cluster, site):
         yield
     finally:
         run(["nft", "delete table ip cut"])
+
+
+def incidents(cluster, words):
+    return [i for i in json.loads(cluster.distcloud("--json", "incidents")) if words in i["text"]]

@@ -11,15 +11,16 @@ import shutil
 import subprocess
 import sys
 
-import lab_paths
-import hypervisor
-import nbd_lab as lab
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_lab import MIB, expect, expect_in
+from lab.vm import hypervisor
+from lab.vm.hypervisor import Hypervisor
 from cluster import main_guard, wait_for
-from hypervisor import Hypervisor
-from nbd_lab import MIB, expect, expect_in
 
 SKIPPED = 77
-SOURCE = f"{lab_paths.SOURCE}/access-server/nbd/distcloud-libvirt-hook"
+SOURCE = f"{folders.SOURCE}/access-server/nbd/distcloud-libvirt-hook"
 PROGRAM, HOOK = "/usr/sbin/distcloud-libvirt-hook", "/etc/libvirt/hooks/qemu.d/distcloud"
 DOMAIN = ("<domain type='qemu'><name>{name}</name>{more}<memory unit='MiB'>16</memory><os><type>hvm</type></os>"
           "<devices>{disks}</devices></domain>")

@@ -11,12 +11,12 @@ import socket
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
-import nbd_lab as lab
-import successors
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_lab import MIB, QemuIo, expect, expect_in
+from lab.released import upgrading
+from lab.restart import successors
 from cluster import main_guard, wait_for
-from nbd_lab import MIB, QemuIo, expect, expect_in
 
 NOTIFY = "/run/notify"
 
@@ -59,15 +59,15 @@ def test(cluster):
     notified.settimeout(60)
     server.popen = lambda argv, **kw: subprocess.Popen(argv, start_new_session=True, **kw, env={
         **os.environ, "NOTIFY_SOCKET": NOTIFY, "DISTCLOUD_RESTART_SIGNAL": "SIGINT"})
-    upgrade.start_old(cluster)
+    upgrading.start_old(cluster)
     cluster.wait_healthy()
     lab.make_file(server, "disk", 16 * MIB)
     program = OnMount(server)
     server.options = wanted
     server.write_config()
     for each in cluster.servers:
-        upgrade.install(each, "new")
-    upgrade.follow(cluster, program)
+        upgrading.install(each, "new")
+    upgrading.follow(cluster, program)
     expect_in("before the upgrade is finished", "distcloud upgrade", lab.command(server, "nbd", "uri", "/disk", well=(2,)).stderr)
     cluster.distcloud("upgrade", "--finish")
     wait_for("the warning", lambda: "NBD needs a newer keeper" in cluster.distcloud("status", well=(0, 1)))
@@ -85,4 +85,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, lab.new_cluster(sys.argv), upgrade.find_programs))
+    sys.exit(main_guard(test, lab.new_cluster(sys.argv), upgrading.find_programs))

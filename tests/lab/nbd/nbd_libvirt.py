@@ -18,16 +18,15 @@ import sys
 import threading
 import time
 
-import lab_paths
-import backports
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_lab import MIB, expect, expect_in
+from lab.restart import successors
+from lab.vm import backports, hypervisor, libvirt_guest
+from lab.vm.hypervisor import DATASTORE, Hypervisor
 import guest_image
-import hypervisor
-import migration
-import nbd_lab as lab
-import successors
 from cluster import main_guard, run, wait_for
-from hypervisor import DATASTORE, Hypervisor
-from nbd_lab import MIB, expect, expect_in
 
 KILLS = int(os.environ.get("KILLS", "100"))
 SOCKETS = "/run/distcloud-nbd"
@@ -42,7 +41,7 @@ LOOP = ("n=0; while [ ! -e /tmp/stop ]; do n=$((n+1)); echo $n | dd of=/dev/vdb 
 
 
 def prepare(cluster):
-    migration.kernel(cluster.root)
+    libvirt_guest.kernel(cluster.root)
     backports.fetch(cluster.root)
 
 
@@ -51,7 +50,7 @@ def start_cluster(cluster):
     run(["mount", "--make-rshared", "/"])
     run(["mount", "-t", "tmpfs", "-o", "mode=755", "--make-private", "run", "/run"])
     os.mkdir(SOCKETS)
-    for name, server in zip(migration.HOSTS, cluster.of("access")):
+    for name, server in zip(libvirt_guest.HOSTS, cluster.of("access")):
         own = f"{cluster.root}/{name}/var/nbd"
         os.makedirs(own)
         server.options.update(nbd="yes", nbd_group=hypervisor.USER_ID)
@@ -64,13 +63,13 @@ def start_cluster(cluster):
 def start_hosts(cluster):
     ours = f"{cluster.root}/usr"
     os.makedirs(f"{ours}/sbin")
-    for program in f"{cluster.bindir}/distcloud", f"{lab_paths.SOURCE}/access-server/nbd/distcloud-libvirt-hook":
+    for program in f"{cluster.bindir}/distcloud", f"{folders.SOURCE}/access-server/nbd/distcloud-libvirt-hook":
         shutil.copy(program, f"{ours}/sbin")
     first = backports.mounts(backports.fetch(cluster.root), ours)
     last = (f"mkdir -p {SOCKETS} /etc/libvirt/hooks/qemu.d; mount --bind /var/nbd {SOCKETS}\n"
             "cp /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud")
-    return [Hypervisor(name, migration.HOSTS, cluster.root, cluster.mount(site), first=first, last=last)
-            for name, site in zip(migration.HOSTS, cluster.sites)]
+    return [Hypervisor(name, libvirt_guest.HOSTS, cluster.root, cluster.mount(site), first=first, last=last)
+            for name, site in zip(libvirt_guest.HOSTS, cluster.sites)]
 
 
 def boot(guest, hosts, server, raw):
@@ -87,7 +86,7 @@ def boot(guest, hosts, server, raw):
     print(hosts[0].run("virsh", "version"), flush=True)
     hosts[0].run("virsh", "create", "/var/tmp/vm.xml")
     console = guest.listen(hosts[0])
-    guest.wait("be up", lambda: "guest ready" in guest.said, migration.BOOT_SECONDS)
+    guest.wait("be up", lambda: "guest ready" in guest.said, libvirt_guest.BOOT_SECONDS)
     return console
 
 
@@ -150,13 +149,13 @@ def compare(cluster, guest, stream):
 def test(cluster):
     raw = os.path.join(cluster.root, "vm.raw")
     os.makedirs(cluster.root, exist_ok=True)
-    guest_image.make_image(migration.kernel(cluster.root), raw)
+    guest_image.make_image(libvirt_guest.kernel(cluster.root), raw)
     start_cluster(cluster)
-    hosts, server, guest = start_hosts(cluster), cluster.of("access")[0], migration.Guest("vm")
+    hosts, server, guest = start_hosts(cluster), cluster.of("access")[0], libvirt_guest.Guest("vm")
     try:
         started_twice(guest, boot(guest, hosts, server, raw), hosts[1])
         for source, target in (hosts, hosts[::-1]):
-            print(f"moved to {target.name}, with a pause of {migration.move(guest, source, target):.2f} s", flush=True)
+            print(f"moved to {target.name}, with a pause of {libvirt_guest.move(guest, source, target):.2f} s", flush=True)
         stream = kills(guest, hosts[0], server)
         guest.console.sendall(b": >/tmp/stop\n")
         guest.wait("stop", lambda: "stopped" in guest.said, 60)
@@ -176,5 +175,5 @@ def test(cluster):
 if __name__ == "__main__":
     if not hypervisor.installed():
         print("skipped: libvirt is not installed; .ci/install-packages brings it")
-        sys.exit(migration.SKIPPED)
+        sys.exit(libvirt_guest.SKIPPED)
     sys.exit(main_guard(test, lab.new_cluster(sys.argv), prepare))

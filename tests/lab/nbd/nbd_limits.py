@@ -15,13 +15,13 @@ import sys
 import time
 import xml.etree.ElementTree as ElementTree
 
-import lab_paths  # noqa: F401
-import nbd_lab as lab
-import successors
-import watching
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring import watching
+from lab.monitoring.watching import incidents
+from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_lab import EINVAL, ENOSPC, EPERM, GROUP, MIB, QemuIo, Raw, expect, expect_in, export, refusal
+from lab.restart import successors
 from cluster import main_guard, run, wait_for
-from incidents import incidents
-from nbd_lab import EINVAL, ENOSPC, EPERM, GROUP, MIB, QemuIo, Raw, expect, expect_in, export, refusal
 
 USER, TEAM = 1234, 2345
 LAG = 1     # second

@@ -11,20 +11,14 @@ import struct
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
-import nbd_lab as lab
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nbd import nbd_lab as lab
+from lab.nbd.dirty_qcow2 import GIB, LARGEST, TIB, crash, create
+from lab.nbd.nbd_lab import INFO, MIB, QemuIo, Raw, expect, expect_in, export
+from lab.restart import successors
 from cluster import main_guard, run
-from nbd_lab import INFO, MIB, QemuIo, Raw, expect, expect_in, export
 
-GIB, TIB = 1 << 30, 1 << 40
-LARGEST = 64 * TIB
 DIRTY_BYTE = 79
-
-
-def create(server, name, options="", size="1G"):
-    run(["qemu-img", "create", "-q", "-f", "qcow2", "-o", f"lazy_refcounts=on{options}", f"{server.mount}/{name}", size])
-    return export(server, name, "--format", "qcow2")
 
 
 def told(e):
@@ -34,14 +28,6 @@ def told(e):
     expect("the size at the opening", client.open(e["export"]), size)
     client.leave()
     return size
-
-
-def crash(server, e):
-    guest = QemuIo(e)
-    guest.do("write -P 7 0 1M")
-    guest.do("flush")
-    guest.kill()
-    lab.wait_clients(server, 0)
 
 
 def monitor(e, *commands):

@@ -6,14 +6,15 @@ usage: nbd_tools.py BINDIR DIRECTORY
 """
 
 import json
+import os
 import random
 import sys
 
-import lab_paths  # noqa: F401
-import nbd_lab as lab
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_lab import MIB, QemuIo, expect, expect_in, export, once
+from lab.restart import successors
 from cluster import main_guard, run, wait_for
-from nbd_lab import MIB, QemuIo, expect, expect_in, export, once
 
 
 def data_extents(uri):

@@ -10,45 +10,15 @@ The versions of NFS in the two sites: what the client takes by default, and 3.
 
 import fcntl
 import os
-import socket
 import sys
-import threading
 
-import lab_paths  # noqa: F401
-import nfs_client
-from cluster import Cluster, Failure, wait_for
-from nfs_in_guest import RECORD, RECORDS
-from watching import scrape, serve_http, total
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import scrape, serve_http, total
+from lab.nfs import nfs_client
+from lab.nfs.nfs_cluster import ADDRESS, RECORD, RECORDS, NfsCluster, lead
+from cluster import Failure, wait_for
 
-ADDRESS = {"hiroshima": "10.99.0.1", "kanazawa": "10.99.0.11"}
 HERE = os.path.dirname(os.path.abspath(__file__))
-PORT = 2049
-
-
-def pump(source, target):
-    try:
-        while data := source.recv(1 << 20):
-            target.sendall(data)
-    except OSError:
-        pass
-    for s in (source, target):
-        try:
-            s.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
-
-
-def lead(address, to):
-    """Whoever connects to `address` gets the server at `to`."""
-    listener = socket.create_server((address, PORT))
-
-    def accept():
-        while True:
-            client, _ = listener.accept()
-            server = socket.create_connection((to, PORT))
-            for pair in ((client, server), (server, client)):
-                threading.Thread(target=pump, args=pair, daemon=True).start()
-    threading.Thread(target=accept, daemon=True).start()
 
 
 def acknowledged(path):
@@ -120,18 +90,6 @@ def test(cluster):
     finally:
         guest.end()
     check(cluster.mount(cluster.sites[2]), len(clients))
-
-
-class NfsCluster(Cluster):
-    """Its first two access servers are where the guest can reach them."""
-
-    def __init__(self, *args):
-        super().__init__(*args, options={"access": {"nfs": "yes", "nfs_clients": "10.99.0.0/24"}})
-        for site, address in ADDRESS.items():
-            self.of("access", site)[0].address = f"{address}:7300"
-
-    def prefix(self, site):
-        return super().prefix(site) + (f" {ADDRESS[site]}/32" if site in ADDRESS else "")
 
 
 if __name__ == "__main__":

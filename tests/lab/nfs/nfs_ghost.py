@@ -14,46 +14,15 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import nfs
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client, nfs_cluster
+from lab.nfs.lost_locks import LATE, NEW, begin, hear, is_refused, nfs_addresses, tell
 from cluster import Failure, Server, run, wait_for
 
-OLD, NEW, LATE = (letter * 4096 for letter in (b"o", b"n", b"l"))
 STAGES = {"3": ("cut", "away"), "4.2": ("cut", "locked")}
 
 
 # --- in the guest ---
-
-def tell(shared, what):
-    with open(f"{shared}/{what}", "w"):
-        pass
-
-
-def hear(shared, what):
-    wait_for(f"the host to say {what}", lambda: os.path.exists(f"{shared}/{what}"), 600)
-
-
-def begin(path, locks):
-    fd = os.open(path, os.O_RDWR)
-    if locks:
-        fcntl.lockf(fd, fcntl.LOCK_EX)
-    os.pwrite(fd, OLD, 0)
-    os.fsync(fd)
-    return fd
-
-
-def is_refused(fd):
-    """Nothing that it writes arrives, as long as it has the file open."""
-    for _ in range(3):
-        try:
-            os.pwrite(fd, LATE, 0)
-            os.fsync(fd)
-            return False
-        except OSError as e:
-            print(f"refused: {e}", flush=True)
-    return True
-
 
 def in_guest(first, shared, version):
     os.makedirs("/mnt/a")
@@ -100,7 +69,7 @@ def cut(cluster, server, path):
 def locked(cluster, server, path):
     server.kill()
     take(path)
-    nfs.lead(*nfs_addresses(cluster))
+    nfs_cluster.lead(*nfs_addresses(cluster))
 
 
 def away(cluster, server, path):
@@ -118,10 +87,6 @@ def away(cluster, server, path):
     run(["ip", "neigh", "del", *neighbour])
 
 
-def nfs_addresses(cluster):
-    return [nfs.ADDRESS[s] for s in cluster.sites[:2]]
-
-
 def test(cluster):
     first = nfs_addresses(cluster)[0]
     version = (sys.argv[3:] or ["4.2"])[0]
@@ -129,7 +94,7 @@ def test(cluster):
     server = cluster.of("access", cluster.sites[0])[0]
     shared = os.path.join(cluster.root, "shared")
     elsewhere = cluster.mount(cluster.sites[2])
-    nfs_client.network(nfs.ADDRESS.values())
+    nfs_client.network(nfs_cluster.ADDRESS.values())
     cluster.start()
     os.makedirs(shared)
     for name in ("own", *STAGES[version]):
@@ -153,4 +118,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    nfs_client.main(test, nfs.NfsCluster, in_guest)
+    nfs_client.main(test, nfs_cluster.NfsCluster, in_guest)

@@ -16,11 +16,10 @@ import shutil
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import guest
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client, nfs_cluster
+from lab.vm import writing_guest
 import guest_image
-import nfs
-import nfs_client
 from cluster import Failure, main_guard, run, wait_for
 from pauses import Pauses
 
@@ -42,12 +41,12 @@ def seen_on_the_mount(mount, export):
         if os.pread(fd, 2, 65535) != bytes([i]) + b"a" or os.pread(fd, 1, (512 << 10) + 100) != bytes([i]):
             raise Failure(f"round {i}: the mount has old data")
         size = os.fstat(fd).st_size
-        guest.qemu_img("resize", "-q", "-f", "raw", f"{export}/seen/f", "+4k")
+        writing_guest.qemu_img("resize", "-q", "-f", "raw", f"{export}/seen/f", "+4k")
         if os.fstat(fd).st_size != size + 4096:
             raise Failure(f"round {i}: the mount has an old size")
         if os.path.exists(f"{mount}/seen/{i}"):
             raise Failure(f"{i} is there already")
-        guest.qemu_img("create", "-q", "-f", "raw", f"{export}/seen/{i}", "1M")
+        writing_guest.qemu_img("create", "-q", "-f", "raw", f"{export}/seen/{i}", "1M")
         if not os.path.exists(f"{mount}/seen/{i}"):
             raise Failure(f"round {i}: the mount misses a new file")
     os.close(fd)
@@ -57,22 +56,22 @@ def test(cluster):
     scratch = cluster.root + "-scratch"
     os.makedirs(scratch, exist_ok=True)
     raw = f"{scratch}/vm.raw"
-    guest_image.make_image(guest.kernel(cluster), raw)
-    first, second = (nfs.ADDRESS[s] for s in cluster.sites[:2])
-    nfs_client.network(nfs.ADDRESS.values())
+    guest_image.make_image(writing_guest.kernel(cluster), raw)
+    first, second = (nfs_cluster.ADDRESS[s] for s in cluster.sites[:2])
+    nfs_client.network(nfs_cluster.ADDRESS.values())
     cluster.start()
     cluster.wait_healthy()
     pauses = Pauses(cluster.root)
     seen_on_the_mount(cluster.mount(cluster.sites[0]), f"nfs://{first}")
     os.mkdir(f"{cluster.mount(cluster.sites[2])}/images")
-    guest.qemu_img("convert", "-O", "qcow2", raw, f"nfs://{first}/images/vm.qcow2")
-    machine = guest.Guest(f"nfs://{first}/images/vm.qcow2")
+    writing_guest.qemu_img("convert", "-O", "qcow2", raw, f"nfs://{first}/images/vm.qcow2")
+    machine = writing_guest.Guest(f"nfs://{first}/images/vm.qcow2")
     try:
         machine.ready()
-        guest.start_writer(machine)
+        writing_guest.start_writer(machine)
         began = time.monotonic()
         cluster.of("access", cluster.sites[0])[0].kill()
-        nfs.lead(first, second)
+        nfs_cluster.lead(first, second)
         count = len(machine.written)
         wait_for("the guest to go on", lambda: len(machine.written) > count + 20, 120)
         gap = machine.longest_gap(began, pauses)
@@ -82,9 +81,9 @@ def test(cluster):
         machine.stop_writer()
         machine.shut_down()
         written = machine.written
-        machine = guest.Guest(f"nfs://{second}/images/vm.qcow2")
+        machine = writing_guest.Guest(f"nfs://{second}/images/vm.qcow2")
         code = machine.ready()
-        n = guest.check_files(machine, written)
+        n = writing_guest.check_files(machine, written)
         print(f"booted again: fsck {code}, {n} files as acknowledged", flush=True)
         if code != 0:
             raise Failure(f"the guest's fsck ended with {code} after a clean shutdown")
@@ -95,7 +94,7 @@ def test(cluster):
         raise
     finally:
         machine.kill()
-    guest.qemu_img("check", "-q", f"{cluster.mount(cluster.sites[2])}/images/vm.qcow2")
+    writing_guest.qemu_img("check", "-q", f"{cluster.mount(cluster.sites[2])}/images/vm.qcow2")
     shutil.rmtree(scratch)
 
 
@@ -103,4 +102,4 @@ if __name__ == "__main__":
     if not ctypes.util.find_library("nfs"):
         print("not installed: qemu-block-extra")
         sys.exit(77)
-    sys.exit(main_guard(test, nfs.NfsCluster(sys.argv[1], sys.argv[2]), prepare=guest.kernel))
+    sys.exit(main_guard(test, nfs_cluster.NfsCluster(sys.argv[1], sys.argv[2]), prepare=writing_guest.kernel))

@@ -14,27 +14,15 @@ import subprocess
 import sys
 import traceback
 
-import lab_paths  # noqa: F401
-import posix_aio
-import posix_attributes
-import posix_attributes_times
-import posix_data
-import posix_data_limits
-import posix_holes
-import posix_locks
-import posix_names
-import posix_names_dirs
-import posix_names_links
-import posix_names_modes
-import posix_names_rename
-import posix_names_special
-import posix_open
-import posix_xattrs
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs.nfs_cluster import RECORD, RECORDS
+from lab.posix import (posix_aio, posix_attributes, posix_attributes_times, posix_data, posix_data_limits, posix_holes,
+                       posix_locks, posix_names, posix_names_dirs, posix_names_links, posix_names_modes, posix_names_rename,
+                       posix_names_special, posix_open, posix_xattrs)
 from cluster import Failure, wait_for
 
 OPTIONS = {"default": "hard", "3": "vers=3,nolock"}
 FRESH = ",noac,lookupcache=none"
-RECORD, RECORDS = 4096, 800
 
 # Of lab_posix what every version can do, and what is quick in a guest without hardware support.
 CALLS = [

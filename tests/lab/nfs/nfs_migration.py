@@ -22,15 +22,15 @@ import subprocess
 import sys
 import tempfile
 
-import lab_paths  # noqa: F401
-import nfs_client
-import unequal
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client
+from lab.nfs.lost_locks import FLOCK
+from lab.vm import unequal
+from lab.vm.unequal import FAR, LEADER, NEAR, Distances
 from cluster import Failure, run, wait_for
 from drill import guard
 from drill.guard import expect, step
-from nfs_outage import FLOCK
 from qemu import Qmp
-from unequal import FAR, LEADER, NEAR, Distances
 
 MIGRATIONS = 4
 CASES = (("qcow2", Distances(2, 100, 100)), ("raw", Distances(2, 50, 50, 0.01)))

@@ -11,33 +11,32 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import fencing
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults import fenced_images
+from lab.nfs import nfs_client
+from lab.nfs.floating_address import ADDRESS, AddressCluster, holder
+from lab.nfs.lost_locks import LEASE, hear, is_locked, tell
 from cluster import Failure, run, wait_for
-from nfs_address import ADDRESS, AddressCluster, holder
-from nfs_ghost import hear, tell
-from nfs_outage import LEASE, is_locked
 
 
 def in_guest(shared):
     os.makedirs("/mnt/a")
     nfs_client.run(["mount", "-t", "nfs", "-o", "vers=4.2", f"{ADDRESS}:/", "/mnt/a"])
-    host = fencing.start_host(fencing.Locks, "/mnt/a")
+    host = fenced_images.start_host(fenced_images.Locks, "/mnt/a")
     tell(shared, "running")
     for turn in ("moved", "again"):
         hear(shared, turn)
         for name, m in host.items():
-            if name not in fencing.TEMPLATES and not m.write(fencing.OLD):
+            if name not in fenced_images.TEMPLATES and not m.write(fenced_images.OLD):
                 sys.exit(f"{name}: lost in the first move")
         tell(shared, f"{turn}-done")
     hear(shared, "back")
-    host["looked-at"].write(fencing.OLD)
+    host["looked-at"].write(fenced_images.OLD)
     tell(shared, "back-done")
     hear(shared, "end")
-    for name in fencing.TEMPLATES:    # Linux reads cached pages for as long as it trusts the attributes
+    for name in fenced_images.TEMPLATES:    # Linux reads cached pages for as long as it trusts the attributes
         os.posix_fadvise(host[name].fd, 0, 0, os.POSIX_FADV_DONTNEED)
-    fencing.check_host(host)
+    fenced_images.check_host(host)
     print("fenced from what was taken, and from nothing else")
 
 
@@ -64,7 +63,7 @@ def test(cluster):
         wait_for("the first server to have the address", lambda: holder(cluster) == first, 60)
         second.start()
         os.makedirs(shared)
-        fencing.make_images(at)
+        fenced_images.make_images(at)
         guest = nfs_client.Guest(cluster.root, nfs_client.in_guest(shared))
         step("start", "running")
         move(first, second)
@@ -74,7 +73,7 @@ def test(cluster):
         step("again", "again-done")
         run(["ip", "link", "set", "tap0", "nomaster"])
         move(second, first)
-        running = fencing.meanwhile(fencing.Locks, at)
+        running = fenced_images.meanwhile(fenced_images.Locks, at)
         run(["ip", "link", "set", "tap0", "master", "br0"])
         step("back", "back-done")
         if not is_locked(f"{at}/looked-at"):
@@ -88,7 +87,7 @@ def test(cluster):
             guest.end()
         for m in cluster.machines.values():
             m.holder.kill()
-    fencing.check_others(running, at)
+    fenced_images.check_others(running, at)
 
 
 if __name__ == "__main__":

@@ -8,10 +8,10 @@ usage: nfs_options.py BINDIR DIRECTORY
 import errno
 import fcntl
 import os
+import sys
 
-import lab_paths  # noqa: F401
-import nfs
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client, nfs_cluster
 from cluster import Failure, run
 
 NOBODY = 65534
@@ -73,9 +73,9 @@ def in_guest(first, second):
 
 
 def test(cluster):
-    first, second = (nfs.ADDRESS[s] for s in cluster.sites[:2])
+    first, second = (nfs_cluster.ADDRESS[s] for s in cluster.sites[:2])
     shared = cluster.mount(cluster.sites[2])
-    nfs_client.network(nfs.ADDRESS.values())
+    nfs_client.network(nfs_cluster.ADDRESS.values())
     cluster.of("access", cluster.sites[1])[0].options = {"nfs_squash": "all"}
     cluster.start()
     os.mkdir(f"{shared}/open")
@@ -90,4 +90,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    nfs_client.main(test, nfs.NfsCluster, in_guest)
+    nfs_client.main(test, nfs_cluster.NfsCluster, in_guest)

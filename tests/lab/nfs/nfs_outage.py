@@ -9,37 +9,18 @@ usage: nfs_outage.py BINDIR DIRECTORY host|site
   site  its access server is cut off from the cluster, and gives up the service address that the client has mounted
 """
 
-import fcntl
 import mmap
 import os
-import struct
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import nfs_client
+from lab.nfs.floating_address import ADDRESS, AddressCluster, holder
+from lab.nfs.lost_locks import LATE, LEASE, NEW, OLD, hear, is_locked, is_refused, qemu_opens, tell
 from cluster import Failure, run, wait_for
-from nfs_address import ADDRESS, AddressCluster, holder
-from nfs_ghost import LATE, NEW, OLD, hear, is_refused, tell
 
-FLOCK = "hhqqi4x"
-LEASE = 30      # seconds
 TAKEN = {"host": ("written", "paused"), "site": ()}
-
-
-def qemu_opens(path, flags):
-    """Read locks on single bytes say what it does with the image, and what others must not."""
-    fd = os.open(path, flags)
-    for byte in (100, 201, 203) if flags & os.O_ACCMODE == os.O_RDONLY else (100, 101, 103, 201, 203):
-        fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack(FLOCK, fcntl.F_RDLCK, os.SEEK_SET, byte, 1, 0))
-    return fd
-
-
-def is_locked(path):
-    """As QEMU finds out."""
-    with open(path, "r+b") as f:
-        found = fcntl.fcntl(f, fcntl.F_OFD_GETLK, struct.pack(FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 201, 1, 0))
-    return struct.unpack(FLOCK, found)[0] != fcntl.F_UNLCK
 
 
 def write(fd, data):

@@ -13,13 +13,11 @@ import signal
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
-import nfs
-import nfs_client
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.fenced_images import LATE, NEW, OLD, Locks
+from lab.nfs import nfs_client, nfs_cluster
+from lab.nfs.lost_locks import LEASE, hear, is_locked, tell
 from cluster import Failure, run, wait_for
-from fencing import LATE, NEW, OLD, Locks
-from nfs_ghost import hear, tell
-from nfs_outage import LEASE, is_locked
 
 ROUNDS = ("stops", "unplugged", "dies")
 TAKEN = {turn: ("written", "made", "locked") for turn in ROUNDS}
@@ -117,7 +115,7 @@ def meanwhile(at):
 
 
 def test(cluster):
-    first, second = (nfs.ADDRESS[s] for s in cluster.sites[:2])
+    first, second = (nfs_cluster.ADDRESS[s] for s in cluster.sites[:2])
     shared, there = os.path.join(cluster.root, "shared"), cluster.mount(cluster.sites[2])
     server = cluster.of("access", cluster.sites[0])[0]
     neighbour = [nfs_client.GUEST, "dev", "tap0"]
@@ -127,7 +125,7 @@ def test(cluster):
         if not os.path.exists(f"{shared}/{word}"):
             raise Failure(f"the guest ended:\n{guest.read('out')}")
 
-    nfs_client.network(nfs.ADDRESS.values())
+    nfs_client.network(nfs_cluster.ADDRESS.values())
     cluster.start()
     os.makedirs(shared)
     for turn in ROUNDS:
@@ -155,7 +153,7 @@ def test(cluster):
             else:
                 server.kill()
                 paused = meanwhile(f"{there}/{turn}")
-                nfs.lead(first, second)
+                nfs_cluster.lead(first, second)
             tell(shared, f"{turn}-back")
             await_guest(f"{turn}-checked")
             paused.close()
@@ -172,4 +170,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    nfs_client.main(test, nfs.NfsCluster, in_guest)
+    nfs_client.main(test, nfs_cluster.NfsCluster, in_guest)

@@ -12,7 +12,8 @@ import shutil
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import SITES, Cluster, Failure, Server, main_guard, wait_for
 
 NEW = SITES[3]

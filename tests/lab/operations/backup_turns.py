@@ -9,11 +9,11 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import images
+from lab.monitoring.watching import expect
+from lab.posix.posix_calls import MIB, write
 from cluster import Cluster, main_guard, run, wait_for
-from posix_calls import MIB, write
-from rescuing import images
-from watching import expect
 
 ASKS_EVERY = 5
 

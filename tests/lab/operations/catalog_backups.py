@@ -11,11 +11,11 @@ import shutil
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import images, wait_for_images
+from lab.monitoring.watching import expect, scrape, serve_http, total
+from lab.posix.posix_calls import MIB, read, write
 from cluster import Cluster, main_guard, run, wait_for
-from posix_calls import MIB, read, write
-from rescuing import images, wait_for_images
-from watching import expect, scrape, serve_http, total
 
 KEPT = 3
 

@@ -17,10 +17,10 @@ import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.released import upgrading
+from lab.released.upgrading import Load, expect, log_of
 from cluster import Cluster, Server, main_guard, run, wait_for
-from upgrade import Load, expect, log_of
 from workload import longest_gap
 
 STALL_MAX = 1.0
@@ -227,14 +227,14 @@ def test(cluster):
 
 
 def after_upgrade(cluster):
-    upgrade.start_old(cluster)
+    upgrading.start_old(cluster)
     cluster.wait_healthy()
     load = Load(cluster)
     old = cluster.of("hint")
     says(cluster.vote("remove", old[0].id, well=(2,)), "older release")
     for server in cluster.servers:
-        upgrade.install(server, "new")
-    upgrade.follow(cluster, load)
+        upgrading.install(server, "new")
+    upgrading.follow(cluster, load)
     says(cluster.vote("remove", old[0].id, well=(2,)), "finish the upgrade")
     cluster.distcloud("upgrade", "--finish")
     cluster.demand_tls()
@@ -256,6 +256,6 @@ def after_upgrade(cluster):
 
 
 if __name__ == "__main__":
-    CLUSTER = Changing(sys.argv[1], sys.argv[2], cores=1, hints=() if upgrade.RELEASE else (1, 0, 0),
+    CLUSTER = Changing(sys.argv[1], sys.argv[2], cores=1, hints=() if upgrading.RELEASE else (1, 0, 0),
                        options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
-    sys.exit(main_guard(after_upgrade if upgrade.RELEASE else test, CLUSTER, upgrade.find_programs))
+    sys.exit(main_guard(after_upgrade if upgrading.RELEASE else test, CLUSTER, upgrading.find_programs))

@@ -13,9 +13,10 @@ import random
 import subprocess
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.monitoring.watching import expect, scrape, serve_http, total
 from cluster import PROGRAM, Cluster, main_guard, run, wait_for
-from watching import expect, scrape, serve_http, total
 
 MIB = 1 << 20
 SIZE = 6 * MIB
@@ -196,7 +197,7 @@ def mixed(cluster):
 
 if __name__ == "__main__":
     if sys.argv[3:]:
-        built = subprocess.run([os.path.join(lab_paths.TESTS, "released", "build"), sys.argv[3]], stdout=subprocess.PIPE, text=True)
+        built = subprocess.run([os.path.join(folders.TESTS, "released", "build"), sys.argv[3]], stdout=subprocess.PIPE, text=True)
         if built.returncode:
             sys.exit(built.returncode)
         OLD = built.stdout.strip()

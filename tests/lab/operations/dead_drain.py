@@ -11,9 +11,9 @@ import os
 import signal
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.draining import Guest, state
 from cluster import Cluster, Failure, main_guard, wait_for
-from drain import Guest, state
 
 MIB = 1 << 20
 SMALL, LARGE = 256 * MIB, 4096 * MIB

@@ -8,82 +8,11 @@ usage: drain.py BINDIR DIRECTORY
 import json
 import os
 import sys
-import threading
-import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.draining import FILES, SIZE, Guest, read_files, state, write_files
 from cluster import Cluster, Failure, main_guard, wait_for
 from pauses import Pauses
-from workload import PAGE, longest_gap, record
-
-FILES = 12
-SIZE = 1_500_000
-GAP_MAX = 3.0       # seconds without a completed fsync; a busy machine, and the file is given back for the move
-WRITES_MIN = 50
-
-
-class Guest:
-    """Writes and syncs pages of one file all the time, as a machine does with its disk."""
-
-    def __init__(self, path, number, pauses):
-        self.path, self.number, self.seq, self.pauses, self.times = path, number, 0, pauses, []
-        self.stopping, self.error = threading.Event(), None
-        self.thread = threading.Thread(target=self.run)
-        self.thread.start()
-
-    def run(self):
-        try:
-            fd = os.open(self.path, os.O_RDWR | os.O_CREAT, 0o644)
-            self.times.append(time.monotonic())
-            while not self.stopping.wait(0.005):
-                os.pwrite(fd, record(self.number, self.seq + 1, self.seq % 64), self.seq % 64 * PAGE)
-                os.fsync(fd)
-                self.seq += 1
-                self.times.append(time.monotonic())
-            os.close(fd)
-        except OSError as e:
-            self.error = e
-
-    def stop(self):
-        """On a slow disk it may have to go on for a while: few writes would prove little."""
-        wait_for(f"{WRITES_MIN} writes to {self.path}", lambda: self.seq >= WRITES_MIN or self.error, 120)
-        self.stopping.set()
-        self.thread.join()
-        longest = longest_gap(self.times, pauses=self.pauses)
-        if self.error:
-            raise Failure(f"the writer of {self.path} ended after {self.seq} writes: {self.error}")
-        if longest > GAP_MAX:
-            raise Failure(f"the writer of {self.path} waited {longest:.1f} s for one write")
-        print(f"{self.seq} writes and syncs meanwhile, the longest took {longest:.2f} s", flush=True)
-
-    def check(self, path):
-        with open(path, "rb") as f:
-            for page in range(min(self.seq, 64)):
-                last = self.seq - (self.seq - 1 - page) % 64
-                if f.read(PAGE) != record(self.number, last, page):
-                    raise Failure(f"{path}: page {page} is not that of write {last}")
-
-
-def write_files(cluster):
-    data = {}
-    for n in range(FILES):
-        data[n] = os.urandom(SIZE)
-        with open(f"{cluster.mount(cluster.sites[n % len(cluster.sites)])}/f{n}", "wb") as f:
-            f.write(data[n])
-            os.fsync(f.fileno())
-    return data
-
-
-def read_files(cluster, site, data):
-    for n, want in data.items():
-        with open(f"{cluster.mount(site)}/f{n}", "rb") as f:
-            if f.read() != want:
-                raise Failure(f"/f{n} has other bytes in {site}")
-
-
-def state(cluster, server):
-    servers = json.loads(cluster.distcloud("--json", "server", "list"))
-    return next(s["state"] for s in servers if s["id"] == server.id)
 
 
 def blocks_on(cluster, servers):

@@ -9,7 +9,8 @@ import json
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard, wait_for
 
 BLOCKS = 6

@@ -8,15 +8,14 @@ usage: health.py BINDIR DIRECTORY
        health.py BINDIR DIRECTORY two       # of a cluster with two data sites, one of which is down
 """
 
-import contextlib
 import json
 import os
 import shutil
-import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.troubles import ctl, firewall, may_stop, own_disk, put
 import workload
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
@@ -29,12 +28,6 @@ def expect(ok, what):
         raise Failure(what)
 
 
-def ctl(cluster, *words):
-    done = subprocess.run([os.fsencode(w) for w in cluster.distcloud_argv(*words)], stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, timeout=60)
-    return done.returncode, done.stdout
-
-
 def problem(cluster, words, culprit):
     def named():
         return next((p for p in cluster.status()["problems"] if words in p["text"]), None)
@@ -42,17 +35,6 @@ def problem(cluster, words, culprit):
     expect(found["server"] == culprit.id and found["remedy"], f"no culprit or no remedy: {found}")
     code, said = ctl(cluster, "status")
     expect(code == 1 and found["remedy"].encode() in said, f"status ends with {code}, and says {said}")
-
-
-def may_stop(cluster, server):
-    return ctl(cluster, "server", "ok-to-stop", str(server.id))[0] == 0
-
-
-def put(path, data):
-    with open(path, "ab") as f:
-        f.write(data)
-        f.flush()
-        os.fsync(f.fileno())
 
 
 def replaced_disk(cluster):
@@ -69,15 +51,6 @@ def replaced_disk(cluster):
     blocks = {row["server"]: row["blocks"] for row in json.loads(shown)["blocks"]}
     expect(blocks.get(core.id), f"healthy, but the new disk has nothing of the file: {shown}")
     cluster.wait_healthy()
-
-
-@contextlib.contextmanager
-def firewall(rule):
-    run(["nft", f"table ip lab {{ chain in {{ type filter hook input priority 0; {rule} drop; }}; }}"])
-    try:
-        yield
-    finally:
-        run(["nft", "delete table ip lab"])
 
 
 def blocked_data_port(cluster):
@@ -119,24 +92,6 @@ def odd_names(cluster):
             expect(code == 2 and is_text(said), f"{command} of a missing {name}: {code}, {said}")
     core.start()
     cluster.wait_healthy()
-
-
-@contextlib.contextmanager
-def own_disk(server):
-    server.stop()
-    image, before = server.base + ".img", server.base + ".before"
-    os.rename(server.directory, before)
-    os.mkdir(server.directory)
-    run(["mkfs.ext4", "-q", "-m0", image, "2G"])
-    run(["mount", "-o", "loop", image, server.directory])
-    try:
-        run(["cp", "-a", "--sparse=never", before + "/.", server.directory])
-        server.start()
-        yield
-    finally:
-        subprocess.run(["fsfreeze", "--unfreeze", server.directory], stderr=subprocess.DEVNULL)
-        server.kill()
-        run(["umount", server.directory])
 
 
 def hanging_disks(cluster):

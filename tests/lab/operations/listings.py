@@ -6,26 +6,22 @@ usage: listings.py BINDIR DIRECTORY
 """
 
 import errno
-import fcntl
 import json
 import os
 import signal
 import stat
-import struct
 import subprocess
 import sys
-from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability.homes import Group
+from lab.monitoring.watching import cut_off, expect, host, request, serve_http
+from lab.operations.last_known import error_of, last_known
 from cluster import Cluster, main_guard, run, wait_for
-from homes import Group
-from watching import cut_off, expect, host, request, serve_http
 
 HOST = os.uname().nodename
-IOCTL_LAST_KNOWN = 0xfff8dc44
 HELD, OPEN, OLD, UNCLEAN, WAITS, SNAPSHOT, CLONE = 1, 2, 4, 8, 16, 32, 64
-Known = namedtuple("Known", "ino size used mtime ctime mode uid gid flags server host value")
 SIZE = 8 << 20
 
 # For each line it writes that text and says so, and then flushes and gives the errno.
@@ -42,39 +38,6 @@ for line in sys.stdin:
     except OSError as e:
         print(e.errno, flush=True)
 """
-
-
-def last_known(directory, path="", depth=0, xattr=""):
-    """{name: Known}, in the order of the records; None if it is refused."""
-    fd, cursor, more, found = os.open(directory, os.O_RDONLY | os.O_DIRECTORY), b"", True, {}
-    try:
-        while more:
-            arg = bytearray(struct.pack("32sI12x1024s256s15048x", cursor, depth, path.encode(), xattr.encode()))
-            fcntl.ioctl(fd, IOCTL_LAST_KNOWN, arg)
-            cursor, refusal, more, length = struct.unpack_from("32s4x3I", arg)
-            if refusal:
-                return None
-            at = 1328
-            while at < 1328 + length:
-                numbers, texts = struct.unpack_from("<5Q5I", arg, at), []
-                at += 60
-                for _ in range(3):
-                    n, = struct.unpack_from("<H", arg, at)
-                    texts.append(arg[at + 2:at + 2 + n].decode())
-                    at += 2 + n
-                expect(texts[0] not in found, f"{texts[0]} is listed twice")
-                found[texts[0]] = Known(*numbers, *texts[1:])
-    finally:
-        os.close(fd)
-    return found
-
-
-def error_of(*args):
-    try:
-        last_known(*args)
-    except OSError as e:
-        return e.errno
-    return 0
 
 
 class Writer:

@@ -7,7 +7,6 @@ usage: local_durability.py BINDIR DIRECTORY [PART...]     without a part: refusa
 
 import contextlib
 import json
-import multiprocessing
 import os
 import re
 import shutil
@@ -15,56 +14,15 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
-from alarms import HOST, rings
-from browser import Browser
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability.committer import Committer, last_commit
+from lab.monitoring.alerting import HOST, rings
+from lab.monitoring.browser import Browser
+from lab.monitoring.watching import PORT, expect, host, need, request, scrape, serve_http, total
+from lab.operations.troubles import firewall
 from cluster import Cluster, main_guard, wait_for
-from health import firewall
-from watching import PORT, expect, host, need, request, scrape, serve_http, total
 
-PAGE, PAGES = 4096, 256
 LAG = 1.0
-
-
-def page(number):
-    return number.to_bytes(8, "little") * (PAGE // 8)
-
-
-class Committer(multiprocessing.Process):
-    """Commit n overwrites page n % PAGES. Its journal has when each began and ended."""
-
-    def __init__(self, path, journal):
-        super().__init__(daemon=True)
-        self.path, self.journal = path, journal
-        open(journal, "w").close()
-
-    def run(self):
-        with contextlib.suppress(OSError), open(self.path, "w+b", buffering=0) as f, open(self.journal, "a", 1) as journal:
-            f.write(bytes(PAGE * PAGES))
-            os.fsync(f.fileno())
-            for number in range(1, 1 << 30):
-                began = time.monotonic()
-                os.pwrite(f.fileno(), page(number), number % PAGES * PAGE)
-                os.fdatasync(f.fileno())
-                journal.write(f"{began} {time.monotonic()}\n")
-                time.sleep(0.02)
-
-    def commits(self):
-        with open(self.journal) as f:
-            return [tuple(map(float, line.split())) for line in f if line.endswith("\n")]
-
-    def end(self):
-        self.kill()
-        self.join()
-
-
-def last_commit(path):
-    """Fails unless the file has all commits up to that one, and no other."""
-    with open(path, "rb") as f:
-        pages = [f.read(PAGE) for _ in range(PAGES)]
-    last = max(int.from_bytes(p[:8], "little") for p in pages)
-    expect(pages == [page(max(0, last - (last - i) % PAGES)) for i in range(PAGES)], f"{path} is no state of its writer")
-    return last
 
 
 def says(cluster, code, words, *args):

@@ -6,7 +6,6 @@ import json
 import os
 import subprocess
 
-import lab_paths  # noqa: F401
 from cluster import PROGRAM, Cluster, Failure, run, wait_for
 from drill import netns
 from drill.wan import Wan

@@ -8,22 +8,16 @@ usage: projects.py BINDIR DIRECTORY
 import errno
 import json
 import os
-import socket
 import struct
 import sys
 import threading
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import expect, host, request, scrape, serve_http, total
+from lab.operations.tenants import MIB, NFS, STALE, NfsClient, becomes_member, opaque, show
 from cluster import Cluster, main_guard, wait_for
-from watching import expect, host, request, scrape, serve_http, total
 
-MIB = 1 << 20
 EVERYBODY, OF_GEO, OF_BIO = "127.9.0.1", "127.9.1.1", "127.9.2.1"   # NFS clients
-NFS, MOUNT, STALE = 100003, 100005, 70
-
-
-def show(cluster, name):
-    return json.loads(cluster.distcloud("--json", "project", "show", name))
 
 
 def refused(cluster, words, command, code=2):
@@ -64,16 +58,6 @@ def commands(cluster, top):
     expect(error_of(os.rename, f"{top}/bio/sample", f"{top}/geo/sample") == errno.EXDEV and
            error_of(os.link, f"{top}/bio/sample", f"{top}/sample") == errno.EXDEV and
            error_of(os.rename, f"{top}/geo", f"{top}/other") == errno.EPERM, "a file or a project changes places")
-
-
-def becomes_member(cluster, site):
-    access = cluster.of("access", site)[0]
-    access.stop()
-    access.options["project"] = f"{show(cluster, 'geo')['number']} geo"
-    access.write_config()
-    access.start()
-    cluster.wait_mounted(sites=[site])
-    return access.mount
 
 
 def quota(cluster, mount, top):
@@ -154,47 +138,6 @@ def figures(cluster, mount):
     expect(show(cluster, "geo")["throttled_ms"] > 0, "show lacks the throttling")
     rows = json.loads(request(host(hint), "/overview.json")[1])["projects"]
     expect({p["name"] for p in rows} == {"geo", "bio"}, f"the page has {rows}")
-
-
-def opaque(data):
-    return struct.pack(">I", len(data)) + data + bytes(-len(data) % 4)
-
-
-class NfsClient:
-    def __init__(self, server, address):
-        self.socket, self.xid = socket.create_connection((host(server), 2049), 30, (address, 0)), 0
-        self.session, self.sequence = b"", 0
-
-    def call(self, program, version, procedure, args):
-        """The status, and what follows it."""
-        self.xid += 1
-        call = struct.pack(">7I", self.xid, 0, 2, program, version, procedure, 1) + opaque(bytes(20)) + bytes(8) + args
-        self.socket.sendall(struct.pack(">I", 1 << 31 | len(call)) + call)
-        (length,) = struct.unpack(">I", self.socket.recv(4, socket.MSG_WAITALL))
-        reply = self.socket.recv(length & ~(1 << 31), socket.MSG_WAITALL)
-        return int.from_bytes(reply[24:28], "big"), reply[28:]
-
-    def handle(self, *call):
-        status, rest = self.call(*call)
-        return None if status else rest[4:4 + int.from_bytes(rest[:4], "big")]
-
-    def mount(self, path):
-        return self.handle(MOUNT, 3, 1, opaque(path.encode()))
-
-    def lookup(self, directory, name):
-        return self.handle(NFS, 3, 3, opaque(directory) + opaque(name.encode()))
-
-    def compound(self, *ops):
-        return self.call(NFS, 4, 1, struct.pack(">3I", 0, 1, len(ops)) + b"".join(ops))
-
-    def status4(self, *ops):
-        """Of these operations, in a session."""
-        if not self.session:
-            given = self.compound(struct.pack(">IQ", 42, 1) + opaque(str(id(self)).encode()) + bytes(12))[1][16:28]
-            channel = struct.pack(">7I", 0, 8192, 8192, 1024, 8, 1, 0)
-            self.session = self.compound(struct.pack(">I", 43) + given + bytes(4) + channel * 2 + bytes(8))[1][16:32]
-        self.sequence += 1
-        return self.compound(struct.pack(">I", 53) + self.session + struct.pack(">4I", self.sequence, 0, 0, 0), *ops)[0]
 
 
 def nfs(cluster):

@@ -18,13 +18,12 @@ import re
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
-from accept_loss import put, read_within
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability.committer import Committer, last_commit
+from lab.faults.lost_reads import put, read_within
+from lab.install.remedy_steps import ends, follow, told
+from lab.monitoring.watching import expect, incidents
 from cluster import Cluster, Server, main_guard, run, wait_for
-from incidents import incidents
-from local_durability import Committer, last_commit
-from status_remedies import ends, follow, told
-from watching import expect
 
 MIB = 1 << 20
 

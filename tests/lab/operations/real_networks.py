@@ -9,11 +9,11 @@ usage: real_networks.py BINDIR DIRECTORY
 import os
 import sys
 
-import lab_paths  # noqa: F401
-from check_network import check, says
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.machines import ROUTER, expect, no_cluster, world_of
+from lab.operations.network_checks import check, says
 from cluster import main_guard, wait_for
 from drill import netns
-from machines import ROUTER, expect, no_cluster, world_of
 
 SHARED = """[cluster]
 id = 1

@@ -7,12 +7,13 @@ usage: rebalance.py BINDIR DIRECTORY
 """
 
 import json
+import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.draining import Guest, read_files, write_files
 from cluster import Cluster, Failure, main_guard, wait_for
-from drain import Guest, read_files, write_files
 from pauses import Pauses
 
 # Of a site's data, on either of its two servers. Each of some 75 blocks goes to one or the other by

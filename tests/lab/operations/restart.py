@@ -14,7 +14,8 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, copy_of, main_guard, mounts, run, wait_for
 
 

@@ -13,7 +13,8 @@ import os
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 import workload
 from cluster import DISK, Cluster, Failure, main_guard, wait_for
 

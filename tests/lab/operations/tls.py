@@ -19,11 +19,11 @@ import subprocess
 import sys
 import threading
 
-import lab_paths  # noqa: F401
-import successors
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.released import upgrading
+from lab.released.upgrading import Load, expect, log_of
+from lab.restart import successors
 from cluster import Cluster, main_guard, run, wait_for
-from upgrade import Load, expect, log_of
 
 ETH_P_IP, SO_RCVBUFFORCE = 0x0800, 33
 FILE_BYTES = 1 << 20
@@ -267,23 +267,23 @@ def nobody_leaves_yet(cluster):
 
 
 def test(cluster):
-    if upgrade.RELEASE:
-        upgrade.start_old(cluster)
+    if upgrading.RELEASE:
+        upgrading.start_old(cluster)
     else:
         cluster.start()
     cluster.wait_healthy()
     load = Load(cluster)
-    if upgrade.RELEASE:
+    if upgrading.RELEASE:
         for server in cluster.servers:
-            upgrade.install(server, "new")
-        upgrade.follow(cluster, load)
+            upgrading.install(server, "new")
+        upgrading.follow(cluster, load)
         expect("finish the upgrade" in cluster.distcloud("cert", "offer", well=(2,)), "offered at the old level")
         nobody_leaves_yet(cluster)
         cluster.distcloud("upgrade", "--finish")
         cluster.wait_healthy()
     turn_on(cluster, load)
     administrators(cluster)
-    if upgrade.RELEASE:
+    if upgrading.RELEASE:
         ca_is_replaced(cluster, load)
         load.verify()
         return
@@ -299,4 +299,4 @@ def test(cluster):
 if __name__ == "__main__":
     CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=1, options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
     CLUSTER.of("access")[-1].address = CLUSTER.of("core")[-1].address.replace(":7100", ":7300")
-    sys.exit(main_guard(test, CLUSTER, upgrade.find_programs))
+    sys.exit(main_guard(test, CLUSTER, upgrading.find_programs))

@@ -12,7 +12,8 @@ import re
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
 HOST = os.uname().nodename

@@ -16,7 +16,8 @@ import struct
 import sys
 import threading
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from workload import PAGE
 

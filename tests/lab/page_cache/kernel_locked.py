@@ -17,8 +17,8 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.restart import successors
 from cluster import Cluster, Failure, main_guard
 
 PAGE, PAGES, TURNS = 4096, 256, 40

@@ -13,9 +13,9 @@ import os
 import sys
 import threading
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import PAGE, ZERO_RANGE, Opened, checked, fallocate, libc, read
 from cluster import Cluster, Failure, main_guard
-from posix_calls import PAGE, ZERO_RANGE, Opened, checked, fallocate, libc, read
 
 MS_SYNC = 4
 SHORT, APPENDED = 100, 3000     # sizes, counted from the last page's beginning

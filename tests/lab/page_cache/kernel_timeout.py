@@ -7,9 +7,9 @@ usage: kernel_timeout.py BINDIR DIRECTORY        exit status 77: this kernel has
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import expect, write
 from cluster import Cluster, main_guard, run, wait_for
-from posix_calls import expect, write
 
 LIMITS = "/proc/sys/fs/fuse"
 

@@ -25,13 +25,14 @@ import sys
 import threading
 import time
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import Failure, wait_for
 from drill import guard, net, netns, topology
 from drill.servers import NetCluster
 from workload import PAGE
 
-TOPOLOGIES = lab_paths.TOPOLOGIES
+TOPOLOGIES = folders.TOPOLOGIES
 FILES = 6           # grow at the same time
 PAGES = 60
 CUT_PAGES = 80      # most of them after the cut

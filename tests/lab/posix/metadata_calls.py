@@ -9,8 +9,8 @@ import stat
 import struct
 import time
 
-from posix_acls import ACCESS, DEFAULT, GROUP, MASK, OTHERS, OWNER, USER, acl
-from posix_calls import RENAME_EXCHANGE, RENAME_NOREPLACE, Opened, checked, libc, read, renameat2
+from lab.posix.posix_acls import ACCESS, DEFAULT, GROUP, MASK, OTHERS, OWNER, USER, acl
+from lab.posix.posix_calls import RENAME_EXCHANGE, RENAME_NOREPLACE, Opened, checked, libc, read, renameat2
 
 AT_FDCWD, AT_SYMLINK_FOLLOW = -100, 0x400
 NAMES = "abcdefgh"

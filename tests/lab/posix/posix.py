@@ -11,24 +11,10 @@ import os
 import sys
 import traceback
 
-import lab_paths  # noqa: F401
-import posix_acls
-import posix_aio
-import posix_attributes
-import posix_attributes_times
-import posix_data
-import posix_data_limits
-import posix_holes
-import posix_locks
-import posix_names
-import posix_names_dirs
-import posix_names_links
-import posix_names_modes
-import posix_names_rename
-import posix_names_special
-import posix_open
-import posix_tmpfile
-import posix_xattrs
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix import (posix_acls, posix_aio, posix_attributes, posix_attributes_times, posix_data, posix_data_limits,
+                       posix_holes, posix_locks, posix_names, posix_names_dirs, posix_names_links, posix_names_modes,
+                       posix_names_rename, posix_names_special, posix_open, posix_tmpfile, posix_xattrs)
 from cluster import Cluster, Failure, main_guard
 from isolate import open_way_to
 

@@ -7,8 +7,8 @@ import struct
 import subprocess
 import time
 
+from lab.posix.posix_calls import Opened, as_user, checked, expect, fails, libc, mode_of, read, write
 from cluster import run
-from posix_calls import Opened, as_user, checked, expect, fails, libc, mode_of, read, write
 
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
 OWNER, USER, GROUP, NAMED_GROUP, MASK, OTHERS = 1, 2, 4, 8, 16, 32

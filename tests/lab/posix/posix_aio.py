@@ -6,7 +6,7 @@ import mmap
 import os
 import struct
 
-from posix_calls import MIB, Opened, PAGE, expect, libc, write
+from lab.posix.posix_calls import MIB, PAGE, Opened, expect, libc, write
 
 IO_SETUP, IO_DESTROY, IO_GETEVENTS, IO_SUBMIT = 206, 207, 208, 209
 PREAD, PWRITE = 0, 1

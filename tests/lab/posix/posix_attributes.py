@@ -6,9 +6,9 @@ import stat
 import struct
 import time
 
+from lab.posix.posix_calls import PAGE, Opened, expect, fails, pattern, read, write
 from cluster import run, wait_for
 from pauses import Pauses
-from posix_calls import Opened, PAGE, expect, fails, pattern, read, write
 
 
 def attributes(a, b):

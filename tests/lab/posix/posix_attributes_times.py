@@ -5,8 +5,7 @@ import errno
 import os
 import time
 
-from posix_calls import (Opened, PAGE, RENAME_EXCHANGE, as_user, checked, expect, fails, libc,
-                         renameat2, write)
+from lab.posix.posix_calls import PAGE, RENAME_EXCHANGE, Opened, as_user, checked, expect, fails, libc, renameat2, write
 
 NOW, OMIT = (1 << 30) - 1, (1 << 30) - 2
 LAST = 9223372035  # times are signed nanoseconds since 1970: 1677 to 2262

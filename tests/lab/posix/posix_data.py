@@ -4,7 +4,7 @@ import errno
 import mmap
 import os
 
-from posix_calls import MIB, Opened, PAGE, expect, fails, pattern, read, write, write_back
+from lab.posix.posix_calls import MIB, PAGE, Opened, expect, fails, pattern, read, write, write_back
 
 
 def fsync(a, b):

@@ -8,7 +8,7 @@ import resource
 import signal
 import threading
 
-from posix_calls import MIB, Opened, PAGE, as_user, checked, expect, fails, libc, pattern, read, write
+from lab.posix.posix_calls import MIB, PAGE, Opened, as_user, checked, expect, fails, libc, pattern, read, write
 
 TIB = 1 << 40
 LARGEST = 64 * TIB

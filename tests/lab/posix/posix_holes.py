@@ -3,9 +3,9 @@
 import errno
 import os
 
+from lab.posix.posix_calls import (KEEP_SIZE, MIB, PAGE, PUNCH_HOLE, ZERO_RANGE, Opened, blocks, expect, fails, fallocate,
+                                   pattern, read, write)
 from cluster import run, wait_for
-from posix_calls import (KEEP_SIZE, MIB, Opened, PAGE, PUNCH_HOLE, ZERO_RANGE, blocks, expect,
-                         fails, fallocate, pattern, read, write)
 
 
 def fallocate_modes(a, b):

@@ -5,8 +5,8 @@ import fcntl
 import os
 import struct
 
+from lab.posix.posix_calls import Opened, expect, fails, write
 from cluster import wait_for
-from posix_calls import Opened, expect, fails, write
 
 
 def lock_range(fd, kind, start, length, wait=False):

@@ -4,9 +4,9 @@ import errno
 import os
 import stat
 
+from lab.posix.posix_calls import (MIB, RENAME_EXCHANGE, RENAME_NOREPLACE, Opened, expect, fails, pattern, read, renameat2,
+                                   write)
 from cluster import run
-from posix_calls import (MIB, Opened, RENAME_EXCHANGE, RENAME_NOREPLACE, expect, fails, pattern,
-                         read, renameat2, write)
 
 
 def rename(a, b):

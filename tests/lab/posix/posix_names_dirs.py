@@ -7,7 +7,7 @@ import socket
 import stat
 import time
 
-from posix_calls import Opened, as_user, expect, fails, libc, mode_of, write
+from lab.posix.posix_calls import Opened, as_user, expect, fails, libc, mode_of, write
 
 DT = {stat.S_IFIFO: 1, stat.S_IFCHR: 2, stat.S_IFDIR: 4, stat.S_IFBLK: 6, stat.S_IFREG: 8,
       stat.S_IFLNK: 10, stat.S_IFSOCK: 12}

@@ -5,7 +5,7 @@ import os
 import stat
 import time
 
-from posix_calls import MIB, Opened, as_user, checked, expect, fails, libc, mode_of, pattern, read, write
+from lab.posix.posix_calls import MIB, Opened, as_user, checked, expect, fails, libc, mode_of, pattern, read, write
 
 AT_SYMLINK_FOLLOW, AT_EMPTY_PATH, AT_FDCWD = 0x400, 0x1000, -100
 

@@ -4,7 +4,7 @@ import errno
 import os
 import stat
 
-from posix_calls import Opened, as_user, checked, expect, fails, libc, mode_of, read, write
+from lab.posix.posix_calls import Opened, as_user, checked, expect, fails, libc, mode_of, read, write
 
 AT_FDCWD, AT_EACCESS = -100, 0x200
 

@@ -5,8 +5,8 @@ import os
 import stat
 import threading
 
-from posix_calls import (Opened, RENAME_EXCHANGE, RENAME_NOREPLACE, as_user, expect, fails, getdents, mode_of,
-                         renameat2, write)
+from lab.posix.posix_calls import (RENAME_EXCHANGE, RENAME_NOREPLACE, Opened, as_user, expect, fails, getdents, mode_of,
+                                   renameat2, write)
 
 KINDS = {
     "file": lambda p: write(p, b"f"),

@@ -6,7 +6,7 @@ import socket
 import stat
 import threading
 
-from posix_calls import as_user, expect, fails, mode_of, write
+from lab.posix.posix_calls import as_user, expect, fails, mode_of, write
 
 
 def mkfifo(a, b):

@@ -6,7 +6,7 @@ import mmap
 import os
 import stat
 
-from posix_calls import MIB, Opened, PAGE, expect, fails, pattern, read, write
+from lab.posix.posix_calls import MIB, PAGE, Opened, expect, fails, pattern, read, write
 
 
 def open_excl(a, b):

@@ -3,7 +3,7 @@
 import errno
 import os
 
-from posix_calls import PAGE, Opened, as_user, checked, expect, fails, libc, mode_of, read
+from lab.posix.posix_calls import PAGE, Opened, as_user, checked, expect, fails, libc, mode_of, read
 
 AT_FDCWD, AT_EMPTY_PATH = -100, 0x1000
 

@@ -6,7 +6,7 @@ import os
 import select
 import stat
 
-from posix_calls import Opened, as_user, checked, expect, fails, libc, pattern, write
+from lab.posix.posix_calls import Opened, as_user, checked, expect, fails, libc, pattern, write
 
 LARGEST_VALUE, LONGEST_NAME = 65536, 255
 

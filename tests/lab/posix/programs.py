@@ -11,10 +11,11 @@ import os
 import shutil
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
-SOURCE = lab_paths.SOURCE
+SOURCE = folders.SOURCE
 
 
 def same_tree(a, b):

@@ -20,7 +20,8 @@ import struct
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard, wait_for
 
 libc = ctypes.CDLL(None, use_errno=True)  # Python's own calls repeat themselves after EINTR

@@ -5,21 +5,18 @@ what the nodes are made of. The Proxmox cluster east has nodes in two sites, and
 usage: proxmox.py BINDIR DIRECTORY [PART...]    (all parts, if none is named)
 """
 
+import os
 import re
 import sys
 
-import lab_paths
-import nbd_lab
-import pve_disks
-import pve_guests
-import pve_listings
-import pve_moves
-import pve_storages
-import pve_tasks
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.monitoring.watching import expect
+from lab.nbd import nbd_lab
+from lab.proxmox import pve_disks, pve_guests, pve_listings, pve_moves, pve_storages, pve_tasks
+from lab.proxmox.pve_nodes import Node, read
+from lab.vm.writing_guest import kernel
 from cluster import Cluster, main_guard
-from guest import kernel
-from pve_nodes import Node, read
-from watching import expect
 
 PARTS = {part.__name__: part for part in (
     pve_storages.defaults, pve_storages.package, pve_storages.quota, pve_storages.conversion, pve_storages.durability,
@@ -45,7 +42,7 @@ class Lab:
 
 
 def test(cluster):
-    in_suite = " ".join(re.findall(r"lab_test\(proxmox[^)]*", read(f"{lab_paths.TESTS}/CMakeLists.txt"))).split()
+    in_suite = " ".join(re.findall(r"lab_test\(proxmox[^)]*", read(f"{folders.TESTS}/CMakeLists.txt"))).split()
     expect(set(PARTS) - set(in_suite) == {"other_content"}, "the manual says that only other_content is left to the soak")
     nbd_lab.turn_on(cluster)
     cluster.of("access")[2].options.clear()

@@ -3,10 +3,10 @@
 import os
 import time
 
+from lab.monitoring.watching import expect
+from lab.proxmox.pve_nodes import IS_REAL, Content, read, tree_of, write
+from lab.snapshots.images import is_not_yet
 from cluster import run, wait_for
-from images import is_not_yet
-from pve_nodes import IS_REAL, Content, read, tree_of, write
-from watching import expect
 
 MIB = 1 << 20
 

@@ -6,12 +6,12 @@ import queue
 import subprocess
 import threading
 
+from lab.monitoring.watching import expect
+from lab.proxmox.pve_nodes import VERSION, Node
+from lab.vm.writing_guest import kernel, qemu_img
 import guest_image
 import qemu
 from cluster import Failure, wait_for
-from guest import kernel, qemu_img
-from pve_nodes import VERSION, Node
-from watching import expect
 
 MIB = 1 << 20
 MACHINE = "10.0+pve0"

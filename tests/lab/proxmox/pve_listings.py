@@ -4,12 +4,12 @@ import json
 import os
 import re
 
+from lab.monitoring.watching import cut_off, expect
+from lab.operations.draining import state
+from lab.proxmox.pve_disks import new_disk
+from lab.proxmox.pve_moves import Running
+from lab.proxmox.pve_nodes import tree_of, write
 from cluster import run, wait_for
-from drain import state
-from pve_disks import new_disk
-from pve_moves import Running
-from pve_nodes import tree_of, write
-from watching import cut_off, expect
 
 MIB = 1 << 20
 

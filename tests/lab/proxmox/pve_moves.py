@@ -9,10 +9,10 @@ import subprocess
 import sys
 import time
 
+from lab.monitoring.watching import cut_off, expect
+from lab.proxmox.pve_disks import new_disk, roll_back
+from lab.proxmox.pve_nodes import read, tree_of, write
 from cluster import Failure, wait_for
-from pve_disks import new_disk, roll_back
-from pve_nodes import read, tree_of, write
-from watching import cut_off, expect
 
 CONFIG = """#{vmid} and dc:{vmid}/vm-{vmid}-disk-0.raw stay in the description
 ide0: {storage}:{number}/vm-{number}-cloudinit.raw,media=cdrom

@@ -13,11 +13,11 @@ import select
 import shutil
 import subprocess
 
-import lab_paths
+from lab import folders
+from lab.monitoring.watching import expect
+from lab.snapshots.images import is_not_yet
 from cluster import Failure, mounts, run, wait_for
-from images import is_not_yet
 from qemu import die_with_parent
-from watching import expect
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 VERSION = int(os.environ.get("PVE_VERSION", 9))
@@ -42,7 +42,7 @@ exec perl -T "$DAEMON"
 
 def install(cluster, tree):
     """Fills the tree that lies over a node's /usr and /etc."""
-    package = run([f"{lab_paths.SOURCE}/cli/proxmox/package", cluster.root]).strip()
+    package = run([f"{folders.SOURCE}/cli/proxmox/package", cluster.root]).strip()
     run(["dpkg-deb", "--raw-extract", package, tree])
     perl = f"{tree}/usr/share/perl5/PVE"
     layers = [f"{HERE}/standin/PVE"]

@@ -5,9 +5,9 @@ import os
 import signal
 import time
 
+from lab.monitoring.watching import expect
+from lab.proxmox.pve_nodes import VERSION, Content, Node, read, tree_of, write
 from cluster import run, wait_for
-from pve_nodes import VERSION, Content, Node, read, tree_of, write
-from watching import expect
 
 MIB = 1 << 20
 

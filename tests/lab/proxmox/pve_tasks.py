@@ -10,11 +10,11 @@ import struct
 import subprocess
 import time
 
+from lab.monitoring.watching import cut_off, expect
+from lab.proxmox.pve_disks import new_disk, nothing_is_left, roll_back
+from lab.proxmox.pve_moves import Running
+from lab.proxmox.pve_nodes import Content, Node, read, write
 from cluster import run, wait_for
-from pve_disks import new_disk, nothing_is_left, roll_back
-from pve_moves import Running
-from pve_nodes import Content, Node, read, write
-from watching import cut_off, expect
 
 MIB = 1 << 20
 GIB = 1 << 30

@@ -10,9 +10,10 @@ import os
 import subprocess
 import sys
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.monitoring.watching import expect, host, request, serve_http
 from cluster import PROGRAM, Cluster, main_guard, run, wait_for
-from watching import expect, host, request, serve_http
 
 
 def use(server, programs):
@@ -63,7 +64,7 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    built = subprocess.run([os.path.join(lab_paths.TESTS, "released", "build"), sys.argv[3]], stdout=subprocess.PIPE, text=True)
+    built = subprocess.run([os.path.join(folders.TESTS, "released", "build"), sys.argv[3]], stdout=subprocess.PIPE, text=True)
     if built.returncode:
         sys.exit(built.returncode)
     OLD = built.stdout.strip()

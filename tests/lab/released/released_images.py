@@ -7,9 +7,9 @@ import os
 import random
 import signal
 
+from lab.posix.posix_calls import Opened, expect
+from lab.snapshots.images import MIB, PAGE, Image, command, names, read, same, snapshot
 from cluster import run, wait_for
-from images import MIB, PAGE, Image, command, names, read, same, snapshot
-from posix_calls import Opened, expect
 
 TOP, EXPORTS = "images", "exports"
 SIZE = MIB // 2

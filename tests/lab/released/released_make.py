@@ -17,15 +17,15 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import wait_for_images
+from lab.posix.posix_calls import Opened, expect, read
+from lab.released.kept import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, archive, check_variety, configurations,
+                               kept_cluster, replace, unpack)
+from lab.released.released_dump import compare, content, dump
+from lab.released.released_images import EXPORTS, ONLY_LOGGED, Written
+from lab.released.released_tree import Tree
 from cluster import Failure, clear, main_guard, run
-from posix_calls import Opened, expect, read
-from released import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, archive, check_variety, configurations,
-                      kept_cluster, replace, unpack)
-from released_dump import compare, content, dump
-from released_images import EXPORTS, ONLY_LOGGED, Written
-from released_tree import Tree
-from rescuing import wait_for_images
 
 ROUNDS = 3
 

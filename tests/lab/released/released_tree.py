@@ -5,9 +5,9 @@ import random
 import stat
 import struct
 
-from posix_acls import ACCESS, DEFAULT, GROUP, MASK, NAMED_GROUP, OTHERS, OWNER, USER, acl
-from posix_calls import KEEP_SIZE, MIB, PAGE, PUNCH_HOLE, Opened, fallocate
-from released_dump import GROUPS, USERS
+from lab.posix.posix_acls import ACCESS, DEFAULT, GROUP, MASK, NAMED_GROUP, OTHERS, OWNER, USER, acl
+from lab.posix.posix_calls import KEEP_SIZE, MIB, PAGE, PUNCH_HOLE, Opened, fallocate
+from lab.released.released_dump import GROUPS, USERS
 
 ODD_NAMES = [b"with space", b"line\nbreak", b"\xff\xfe not UTF-8", "広島".encode(), b"-", b"n" * 250]
 CAPABILITY = struct.pack("<5I", 0x02000001, 1 << 13, 0, 0, 0)     # cap_net_raw=ep

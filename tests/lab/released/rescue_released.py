@@ -8,13 +8,13 @@ usage: rescue_released.py BINDIR DIRECTORY COMMIT
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import Rescue, images, make_targets, quick_dump, refused
+from lab.posix.posix_calls import Opened, expect
+from lab.released.kept import archive, kept_cluster, kept_dump, unpack
+from lab.released.released_dump import content
+from lab.released.released_images import TOP
 from cluster import clear, main_guard, run, wait_for
-from posix_calls import Opened, expect
-from released import archive, kept_cluster, kept_dump, unpack
-from released_dump import content
-from released_images import TOP
-from rescuing import Rescue, images, make_targets, quick_dump, refused
 
 
 def after_stop(cluster):

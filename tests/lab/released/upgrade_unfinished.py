@@ -8,15 +8,15 @@ usage: upgrade_unfinished.py BINDIR DIRECTORY RELEASE FIRST     # commits, as fo
 import os
 import sys
 
-import lab_paths  # noqa: F401
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.released import upgrading
+from lab.released.kept import archive, kept_cluster, kept_dump, unpack
+from lab.released.released_dump import compare, dump
+from lab.released.upgrading import NEW_LEVEL, expect
 from cluster import main_guard
-from released import archive, kept_cluster, kept_dump, unpack
-from released_dump import compare, dump
-from upgrade import NEW_LEVEL, expect
 
 FIRST = sys.argv[4]
-FIRST_LEVEL = upgrade.RELEASES[FIRST]
+FIRST_LEVEL = upgrading.RELEASES[FIRST]
 
 
 def lasting(tree):
@@ -28,18 +28,18 @@ def test(cluster):
     unpack(cluster, archive(f"{FIRST}-killed"))
     tree = kept_dump(cluster)
     for server in cluster.servers:
-        upgrade.install(server, "old")
+        upgrading.install(server, "old")
         server.start()
     cluster.wait_mounted()
     compare("under the release in between", dump(cluster.mount(cluster.sites[0])), tree)
     cluster.wait_healthy()
-    load = upgrade.Load(cluster)
-    step = upgrade.safe_plan(cluster)
+    load = upgrading.Load(cluster)
+    step = upgrading.safe_plan(cluster)
     expect((step["level"], step["next"]) == (FIRST_LEVEL, "restart"), str(step))
-    expect({s["level_known"] for s in step["servers"]} == {upgrade.OLD_LEVEL}, str(step))
+    expect({s["level_known"] for s in step["servers"]} == {upgrading.OLD_LEVEL}, str(step))
     for server in cluster.servers:
-        upgrade.install(server, "new")
-    expect(set(upgrade.follow(cluster, load)) == set(cluster.servers), "not all servers were named")
+        upgrading.install(server, "new")
+    expect(set(upgrading.follow(cluster, load)) == set(cluster.servers), "not all servers were named")
     expect(cluster.status()["level"] == FIRST_LEVEL, "the level has risen by itself")
     expect(f"is at level {NEW_LEVEL}" in cluster.distcloud("upgrade", "--finish"), "not finished")
     load.goes_on()
@@ -51,4 +51,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2]), upgrade.find_programs))
+    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2]), upgrading.find_programs))

@@ -10,14 +10,14 @@ import filecmp
 import os
 import sys
 
-import lab_paths  # noqa: F401
-import successors
-import upgrade
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.buffered_writes import INLINE_MAX, OLD, stand_still, synced_file
+from lab.operations.last_known import error_of, last_known
+from lab.posix.posix_calls import read
+from lab.released import upgrading
+from lab.released.upgrading import expect
+from lab.restart import successors
 from cluster import Cluster, main_guard
-from damaged_buffer import INLINE_MAX, OLD, stand_still, synced_file
-from listings import error_of, last_known
-from posix_calls import read
-from upgrade import expect
 
 WRITES = ((3, 1), (100, 16), (200, INLINE_MAX), (2000, INLINE_MAX + 1), (8192, 8192), (9000, 32), (len(OLD) - 10, 50))
 
@@ -34,7 +34,7 @@ def change(fd):
 
 def takes_over(cluster, which):
     server, fd = cluster.of("access")[0], synced_file(cluster, which)
-    upgrade.install(server, which)
+    upgrading.install(server, which)
     for core in cluster.of("core"):
         stand_still(core)
     wanted = change(fd)
@@ -61,7 +61,7 @@ def replays_retained_pages(cluster):
     os.fsync(fd)
     for core in cluster.of("core"):
         core.stop()
-        upgrade.install(core, "new")
+        upgrading.install(core, "new")
         core.start()
         cluster.wait_healthy()
     cluster.distcloud("snapshot", "create", directory, "before")
@@ -72,7 +72,7 @@ def replays_retained_pages(cluster):
     for core in cluster.of("core"):
         core.kill()
     for core in cluster.of("core"):
-        upgrade.install(core, "old")
+        upgrading.install(core, "old")
         core.start()
     os.close(fd)
     for site in cluster.sites[1:]:
@@ -82,7 +82,7 @@ def replays_retained_pages(cluster):
 
 def test(cluster):
     for server in cluster.servers:
-        upgrade.install(server, "old")
+        upgrading.install(server, "old")
     cluster.start()
     for which in ("new", "old"):
         takes_over(cluster, which)
@@ -91,4 +91,4 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1), upgrade.find_programs))
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1), upgrading.find_programs))

@@ -17,25 +17,15 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import expect, fails, read, write, write_back
+from lab.restart.successors import install, kill, log_of, logs, reload, says, stats
 import workload
 from cluster import Cluster, Failure, main_guard, name_of, wait_for
-from posix_calls import expect, fails, read, write, write_back
-from successors import install, kill, log_of, reload, stats
 
 ANSWERED_DONE, POISON = 1 << 11, 1 << 12    # fuse/bugs.h
 PAGE = 4096
 SLOW_START = 12     # seconds; the keeper allows the first one 10
-
-
-def says(what, text, *words):
-    if not all(word in text for word in words):
-        raise Failure(f"{what} lacks one of {words}:\n{text}")
-
-
-def logs(server, *words):
-    """A thread writes the log, so a line may come after the answer that it explains."""
-    wait_for(f"{words} in the log of {server}", lambda: all(word in log_of(server) for word in words))
 
 
 def start_with(server, bugs):

@@ -12,12 +12,12 @@ import signal
 import socket
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.posix.posix_calls import expect, read, write
+from lab.restart.successors import install, kill, log_of, logs, reload, says
 import workload
 from cluster import Cluster, main_guard, run, wait_for
-from crash_loop import logs, says
-from posix_calls import expect, read, write
-from successors import install, kill, log_of, reload
 
 RELEASE = sys.argv[3] if len(sys.argv) > 3 else None
 OLD = {}
@@ -198,7 +198,7 @@ def test(cluster):
 
 def find_release(_cluster):
     if RELEASE:
-        OLD["bin"] = run([os.path.join(lab_paths.TESTS, "released", "build"), RELEASE]).split()[-1]
+        OLD["bin"] = run([os.path.join(folders.TESTS, "released", "build"), RELEASE]).split()[-1]
 
 
 if __name__ == "__main__":

@@ -12,15 +12,14 @@ import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
-import nfs_address
-import nfs_client
-import successors
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nfs import floating_address, nfs_client
+from lab.posix.posix_calls import expect, write
+from lab.restart import successors
 from cluster import Failure, wait_for
-from posix_calls import expect, write
 
 # The lock is taken after the writer's open, and released before the close.
-WRITER = nfs_address.WRITER.replace("while not", "import fcntl\nfcntl.lockf(fd, fcntl.LOCK_EX)\nwhile not") + """
+WRITER = floating_address.WRITER.replace("while not", "import fcntl\nfcntl.lockf(fd, fcntl.LOCK_EX)\nwhile not") + """
 fcntl.lockf(fd, fcntl.LOCK_UN)
 while not os.path.exists(shared + "/close"):
     time.sleep(0.1)
@@ -43,7 +42,7 @@ class Watcher(threading.Thread):
 
     def run(self):
         while not self.ends:
-            if nfs_address.holder(self.cluster) is not self.server:
+            if floating_address.holder(self.cluster) is not self.server:
                 self.seen.add("the floating IP has left its server")
             if self.fd is not None and gets_lock(self.fd):
                 self.seen.add("another site got the lock")
@@ -51,13 +50,13 @@ class Watcher(threading.Thread):
 
 
 def disturb(cluster, shared, guest, locks):
-    nfs_address.goes_on("the start", shared, guest)
-    server, fd = nfs_address.holder(cluster), os.open(f"{cluster.mount(cluster.sites[2])}/records", os.O_RDWR)
+    floating_address.goes_on("the start", shared, guest)
+    server, fd = floating_address.holder(cluster), os.open(f"{cluster.mount(cluster.sites[2])}/records", os.O_RDWR)
     watcher = Watcher(cluster, server, fd if locks else None)
     watcher.start()
     for replace in (successors.reload, successors.kill, successors.kill):
         expect("its complaint", replace(server) or "", "")
-        nfs_address.goes_on(f"a {replace.__name__}", shared, guest)
+        floating_address.goes_on(f"a {replace.__name__}", shared, guest)
     watcher.ends = True
     watcher.join()
     if watcher.seen:
@@ -68,7 +67,7 @@ def disturb(cluster, shared, guest, locks):
     guest.wait()
     successors.kill(server)
     server.stop()
-    if f"{nfs_address.ADDRESS}/32" in cluster.machines[server].addresses():
+    if f"{floating_address.ADDRESS}/32" in cluster.machines[server].addresses():
         raise Failure("a stop right after a restart has left the floating IP")
 
 
@@ -80,9 +79,9 @@ def test(cluster):
         cluster.start()
         os.makedirs(shared)
         write(f"{shared}/writer.py", WRITER.encode())
-        wait_for("one server to have the address", lambda: nfs_address.holder(cluster), 60)
+        wait_for("one server to have the address", lambda: floating_address.holder(cluster), 60)
         guest = nfs_client.Guest(cluster.root, f"""mkdir /mnt/a
-mount -t nfs -o {nfs_address.OPTIONS[version]} {nfs_address.ADDRESS}:/ /mnt/a
+mount -t nfs -o {floating_address.OPTIONS[version]} {floating_address.ADDRESS}:/ /mnt/a
 {sys.executable} {shared}/writer.py {shared}
 """)
         disturb(cluster, shared, guest, version != "3")
@@ -91,8 +90,8 @@ mount -t nfs -o {nfs_address.OPTIONS[version]} {nfs_address.ADDRESS}:/ /mnt/a
             guest.end()
         for m in cluster.machines.values():
             m.holder.kill()
-    nfs_address.check(cluster, *nfs_address.told(shared))
+    floating_address.check(cluster, *floating_address.told(shared))
 
 
 if __name__ == "__main__":
-    nfs_client.main(test, nfs_address.AddressCluster)
+    nfs_client.main(test, floating_address.AddressCluster)

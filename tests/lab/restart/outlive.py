@@ -16,10 +16,10 @@ import sys
 import time
 import traceback
 
-import lab_paths  # noqa: F401
-import outlive_programs
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.restart import outlive_programs
+from lab.restart.successors import FOR_MEMORY, WAYS, Killer, together
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from successors import FOR_MEMORY, WAYS, Killer, together
 
 KILLS, SEED = int(os.environ.get("KILLS", "20")), int(os.environ.get("SEED", "1"))
 WORDS = set(sys.argv[3:])

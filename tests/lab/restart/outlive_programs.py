@@ -11,10 +11,9 @@ import sqlite3
 import struct
 import time
 
-import metadata_random
-import posix_random
+from lab.posix import drawn_calls, metadata_sequence
+from lab.posix.posix_calls import expect, fails, read, write
 from cluster import Failure
-from posix_calls import expect, fails, read, write
 
 PAGE = 4096
 PACE = 0.003
@@ -50,7 +49,7 @@ def same(what, got, want):
 
 def calls(stage, second=None):
     """Random calls in two sites beside a model."""
-    run = posix_random.Run([stage.here, second or stage.there], stage.seed)
+    run = drawn_calls.Run([stage.here, second or stage.there], stage.seed)
     for n in stage.turns():
         try:
             run.step()
@@ -70,7 +69,7 @@ def calls_alone(stage):
 def metadata(stage):
     """Random changes of names and attributes beside a local file system."""
     for n in stage.turns():
-        metadata_random.compare_whole(metadata_random.Sequence(stage.seed + n, stage.local, [stage.here, stage.there]))
+        metadata_sequence.compare_whole(metadata_sequence.Sequence(stage.seed + n, stage.local, [stage.here, stage.there]))
 
 
 def image(stage):

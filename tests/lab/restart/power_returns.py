@@ -17,9 +17,9 @@ import os
 import subprocess
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import expect
 from cluster import Cluster, main_guard, run, wait_for
-from posix_calls import expect
 
 SHAPE = "".join(sys.argv[3:])
 ROOMS = dict(sites=2, cores=1, hints=(1, 1, 1))

@@ -12,10 +12,10 @@ import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.posix.posix_calls import expect
+from lab.restart.successors import kill, reload, stats
 from cluster import Cluster, Failure, main_guard, wait_for
-from posix_calls import expect
-from successors import kill, reload, stats
 
 TWO = "two" in sys.argv[3:]
 VALID_FOR = 4.5

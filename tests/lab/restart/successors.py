@@ -9,7 +9,7 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import out_of_memory
+from lab.restart import out_of_memory
 from cluster import Failure, wait_for
 
 WAYS = ("reload", "kill", "kill", "abort", "twice")
@@ -95,3 +95,13 @@ class Killer:
 def together(killers):
     with ThreadPoolExecutor(len(killers)) as pool:
         list(pool.map(Killer.once, killers))
+
+
+def says(what, text, *words):
+    if not all(word in text for word in words):
+        raise Failure(f"{what} lacks one of {words}:\n{text}")
+
+
+def logs(server, *words):
+    """A thread writes the log, so a line may come after the answer that it explains."""
+    wait_for(f"{words} in the log of {server}", lambda: all(word in log_of(server) for word in words))

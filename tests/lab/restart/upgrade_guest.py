@@ -11,11 +11,11 @@ import os
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
-import guest as vm
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nbd import nbd_lab
+from lab.released import upgrading
+from lab.vm import writing_guest as vm
 import guest_image
-import nbd_lab
-import upgrade
 from cluster import Cluster, main_guard, run, wait_for
 
 KILLS = 5
@@ -40,37 +40,37 @@ def drive(server, way):
 
 
 def prepare(cluster):
-    upgrade.find_programs(cluster)
+    upgrading.find_programs(cluster)
     vm.kernel(cluster)
 
 
 def upgrade_all(cluster, load):
     for server in cluster.servers:
-        upgrade.install(server, "new")
-    done = upgrade.follow(cluster, load)
-    upgrade.expect(set(done) == set(cluster.servers), f"restarted: {list(map(str, done))}")
+        upgrading.install(server, "new")
+    done = upgrading.follow(cluster, load)
+    upgrading.expect(set(done) == set(cluster.servers), f"restarted: {list(map(str, done))}")
 
 
 def disturb(cluster, load):
     upgrade_all(cluster, load)
-    upgrade.go_back(cluster, load, cluster.servers)
+    upgrading.go_back(cluster, load, cluster.servers)
     upgrade_all(cluster, load)
     cluster.distcloud("upgrade", "--finish")
     for _ in range(KILLS):
-        upgrade.survives_kill(load, cluster.of("access")[0], "old")
+        upgrading.survives_kill(load, cluster.of("access")[0], "old")
 
 
 def test(cluster):
     scratch = cluster.root + "-scratch"
     os.makedirs(scratch, exist_ok=True)
     guest_image.make_image(vm.kernel(cluster), f"{scratch}/vm.raw")
-    if upgrade.HAS_SNAPSHOTS:
+    if upgrading.HAS_SNAPSHOTS:
         nbd_lab.turn_on(cluster)
-    upgrade.start_old(cluster)
+    upgrading.start_old(cluster)
     cluster.wait_healthy()
     (here, other, _), load = cluster.of("access"), Load()
     try:
-        for way in ("mount", "nbd") if upgrade.HAS_SNAPSHOTS else ("mount",):
+        for way in ("mount", "nbd") if upgrading.HAS_SNAPSHOTS else ("mount",):
             vm.qemu_img("convert", "-O", "qcow2", f"{scratch}/vm.raw", f"{here.mount}/{way}.qcow2")
             guest = load.guests[f"{other.mount}/{way}.qcow2"] = vm.Guest(drive(here, way))
             guest.ready()
@@ -82,7 +82,7 @@ def test(cluster):
             guest.command("echo 3 >/proc/sys/vm/drop_caches")
             print(f"{os.path.basename(there)}: {len(guest.written)} files written, the last "
                   f"{vm.check_files(guest, guest.written)} read back", flush=True)
-            upgrade.expect("error" not in guest.console().lower(), f"the guest says:\n{guest.console()}")
+            upgrading.expect("error" not in guest.console().lower(), f"the guest says:\n{guest.console()}")
             guest.shut_down()
     finally:
         for guest in load.guests.values():

@@ -10,11 +10,11 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import images
+from lab.posix.posix_calls import read
+from lab.scale.large_catalog import Changes, fill
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from large_catalog import Changes, fill
-from posix_calls import read
-from rescuing import images
 
 MIB = int(os.environ.get("MIB", "700"))
 TURN_MS_MAX = 50

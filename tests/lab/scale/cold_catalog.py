@@ -11,10 +11,10 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
-from bystanders import Bystanders
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.scale.bystanders import Bystanders
+from lab.scale.large_catalog import FILES, fill
 from cluster import Cluster, Failure, main_guard
-from large_catalog import FILES, fill
 
 MIB = int(os.environ.get("MIB", "2048"))
 SCATTERED = 2000

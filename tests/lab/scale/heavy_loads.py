@@ -15,11 +15,11 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import large_file
-from bystanders import Bystanders
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.scale import many_blocks
+from lab.scale.bystanders import Bystanders
+from lab.scale.large_catalog import Changes, fill, filled
 from cluster import Cluster, Failure, main_guard, wait_for
-from large_catalog import Changes, fill, filled
 
 SHARE = float(os.environ.get("SHARE", "1"))
 CATALOG_MIB = int(4096 * SHARE)
@@ -150,16 +150,16 @@ class Loads:
 
         def work():
             core.kill()
-            os.close(large_file.fill(path, 0, MISSED))
+            os.close(many_blocks.fill(path, 0, MISSED))
             core.start()
-            self.large = large_file.fill(path, MISSED)
+            self.large = many_blocks.fill(path, MISSED)
             self.cluster.wait_healthy(CATCH_UP_SECONDS)
         self.beside(f"a core server catches up with {MISSED} of {BLOCKS} blocks", work)
 
     def recovery(self):
         """Of that file, whose writer dies: large_file.py judges how long it takes."""
         self.beside(f"a file of {BLOCKS} blocks is recovered",
-                    lambda: large_file.die_and_open(self.cluster, self.large, self.home, self.other),
+                    lambda: many_blocks.die_and_open(self.cluster, self.large, self.home, self.other),
                     [s for s in self.cluster.sites if s != self.home])
 
 
@@ -180,5 +180,5 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    large_file.BLOCKS = BLOCKS
+    many_blocks.BLOCKS = BLOCKS
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))

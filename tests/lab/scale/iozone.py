@@ -12,9 +12,10 @@ import subprocess
 import sys
 import xml.etree.ElementTree as ElementTree
 
-import lab_paths
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 
-BENCH = os.path.join(lab_paths.SOURCE, "bench")
+BENCH = os.path.join(folders.SOURCE, "bench")
 sys.path.insert(0, BENCH)
 from drill import plot  # noqa: E402
 from drill.guard import expect, step  # noqa: E402

@@ -13,7 +13,8 @@ import subprocess
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders  # noqa: F401
 import cluster as lab
 from cluster import Cluster, Failure, main_guard, wait_for
 

@@ -13,7 +13,8 @@ import os
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard
 
 FILES = int(os.environ.get("FILES", "100000"))

@@ -19,7 +19,8 @@ import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard
 
 MIB = 1 << 20

@@ -17,11 +17,11 @@ import shutil
 import struct
 import sys
 
-import lab_paths  # noqa: F401
-import nbd_lab
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.nbd import nbd_lab
+from lab.snapshots.images import MIB, PAGE, Image, command, names, read, refused, same, snapshot
 from cluster import Cluster, Failure, main_guard, run
 from drill.guard import expect, step
-from images import MIB, PAGE, Image, command, names, read, refused, same, snapshot
 
 LABEL_EXTENSION, PARENT_EXTENSION = bytes.fromhex("dc5a9e01"), bytes.fromhex("dc5a9e02")
 IN_OPEN = 0x20

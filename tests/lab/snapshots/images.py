@@ -10,7 +10,6 @@ import signal
 import subprocess
 import time
 
-import lab_paths  # noqa: F401
 from cluster import Failure, wait_for
 from drill.guard import expect
 

@@ -11,12 +11,12 @@ import re
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import postgres
+from lab.snapshots.images import command, in_snapshot
 import guest_image
-import postgres
 from cluster import Cluster, main_guard, run, wait_for
 from drill.guard import expect, step
-from images import command, in_snapshot
 from qemu import Guest
 
 SNAPSHOTS = int(sys.argv[3]) if len(sys.argv) > 3 else 20

@@ -27,19 +27,20 @@ import sys
 import threading
 import time
 
-import lab_paths
-import commits
-import homes
-import nbd_lab
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.durability import commits, homes
+from lab.faults.own_files import start_apart
+from lab.monitoring.alerting import firing
+from lab.monitoring.watching import Writer, cut_off, host, need, request, serve_http
+from lab.nbd import nbd_lab
+from lab.operations.draining import state
+from lab.operations.tenants import NFS, STALE, NfsClient, opaque
+from lab.snapshots.images import (MIB, PAGE, Image, command, dies_at, in_snapshot, interrupted, names, read, refused, same,
+                                  snapshot)
 import workload
-from alarms import firing
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from drain import state
 from drill.guard import expect, step
-from images import MIB, PAGE, Image, command, dies_at, in_snapshot, interrupted, names, read, refused, same, snapshot
-from projects import NFS, STALE, NfsClient, opaque
-from two_rooms import start_apart
-from watching import Writer, cut_off, host, need, request, serve_http
 
 SLOTS = 16
 NOBODY = 65534
@@ -263,7 +264,7 @@ def shortened(cluster):
         disk.scribble(3)
         disk.take(day)
         export(cluster, disk, day, since, backups)
-    how_to = read(f"{lab_paths.SOURCE}/docs/how-to/back-up-a-guest.md").decode()
+    how_to = read(f"{folders.SOURCE}/docs/how-to/back-up-a-guest.md").decode()
     recipe = re.search(r"(?s)## Shorten a chain.*?    cd /backup/101\n(.*?)\n\n", how_to)[1]
     run(["sh", "-ec", f"cd {shlex.quote(backups)}\n{recipe}"])
     expect("two files are left", sorted(os.listdir(backups)) == sorted([f"{days[2]}.qcow2", f"{days[3]}.qcow2", "restored"]))
@@ -568,7 +569,7 @@ def schedules(cluster):
     warns(cluster, "schedule-failed", "/my vm-1")
     expect("a failed turn deletes nothing", names(cluster, vm) == sorted(disk.taken))
     os.rename(disk.at() + ".rollback", disk.at())
-    service = read(f"{lab_paths.SOURCE}/cli/distcloud-snapshot@.service.in").decode()
+    service = read(f"{folders.SOURCE}/cli/distcloud-snapshot@.service.in").decode()
     command(cluster, *[vm if word == "%f" else word for word in re.search(r"(?m)^ExecStart=\S+ (.*)$", service)[1].split()])
     is_quiet(cluster)
 

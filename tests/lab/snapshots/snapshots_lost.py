@@ -8,15 +8,14 @@ usage: snapshots_lost.py BINDIR DIRECTORY
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import Rescue, make_targets
+from lab.faults.restoring import bring_back, start_core
+from lab.snapshots.images import MIB, PAGE, Image, in_snapshot, read, same
 from cluster import Cluster, main_guard, wait_for
 from drill import lost_votes
 from drill.guard import expect, step
 from drill.lost_votes import at
-from images import MIB, PAGE, Image, in_snapshot, read, same
-from rescue_local import start_core
-from rescuing import Rescue, make_targets
-from restore import bring_back
 
 
 def sync(image):

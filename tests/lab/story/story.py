@@ -2,25 +2,26 @@
 """Everything together, with TLS over lossy links and by the commands of the manual. A cluster of an earlier release is
 upgraded under running guests. These use the mount, NFS and NBD, some with local durability, and then get scheduled snapshots in
 quick motion. They migrate, and go through a replaced disk, a replaced machine, a lost site and a restore of the catalog.
-Every disk and snapshot is compared with a model (story_model.py).
+Every disk and snapshot is compared with a model (disk_model.py).
 
 usage: story.py BINDIR DIRECTORY RELEASE
 """
 
+import os
 import re
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
-import story_world
-from cities import expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install.cities import expect
+from lab.install.page_reader import mount_disk
+from lab.released.upgrading import NEW_LEVEL, programs_of
+from lab.story import story_world
+from lab.story.disk_model import PAGE
+from lab.story.story_guests import LAG, digest, read
+from lab.story.story_world import CONFIG, PACE, SITES, World, say
 from cluster import Failure
-from how_to import mount_disk
-from story_guests import LAG, digest, read
-from story_model import PAGE
-from story_world import CONFIG, PACE, SITES, World, say
-from upgrade import NEW_LEVEL, programs_of
 
 PROGRAMS = ("distcloud", "distcloud-hint", "distcloud-core", "distcloud-access")
 

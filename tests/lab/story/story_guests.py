@@ -14,12 +14,11 @@ import threading
 import time
 import traceback
 
-import lab_paths  # noqa: F401
-from cities import expect
+from lab.install.cities import expect
+from lab.snapshots.images import NOT_YET
+from lab.story.disk_model import PAGE, Model, Step, page_of, write_numbers, writes_in
+from lab.story.virtio_machine import FLUSH, READ, WRITE, WRITE_ZEROES, Request, VirtioMachine
 from cluster import Failure, run, wait_for
-from images import NOT_YET
-from story_model import PAGE, Model, Step, page_of, write_numbers, writes_in
-from virtio_machine import FLUSH, READ, WRITE, WRITE_ZEROES, Request, VirtioMachine
 
 PAGES = 1280        # of a disk: two blocks
 RUN_MAX = 20        # pages of a request

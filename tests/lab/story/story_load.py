@@ -7,15 +7,16 @@ usage: story_load.py BINDIR DIRECTORY SECONDS
 """
 
 import itertools
+import os
 import random
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import story_world
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.story import story_world
+from lab.story.story_guests import PATIENCE
+from lab.story.story_world import SITES, World, say
 from cluster import Failure
-from story_guests import PATIENCE
-from story_world import SITES, World, say
 
 CHANGE_EVERY, TELL_EVERY = 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20

@@ -10,14 +10,13 @@ import shutil
 import sys
 import time
 
-import lab_paths  # noqa: F401
-import cities as world
-from cities import expect, tokens_in
-from clone import START
+from lab.install import cities as world
+from lab.install.cities import expect, tokens_in
+from lab.install.without_systemd import START
+from lab.story.story_guests import LAG, PATIENCE, Guest, Timer
 from cluster import Failure, wait_for
 from drill import netns
 from drill.wan import Wan
-from story_guests import LAG, PATIENCE, Guest, Timer
 
 SITES = {"hiroshima": "192.0.2", "kanazawa": "198.51.100", "nara": "203.0.113"}
 LINKS = dict(zip(itertools.combinations(SITES, 2), (0.001, 0.015, 0.02)))   # their delays, each way: nara is far

@@ -12,7 +12,6 @@ import subprocess
 import threading
 import time
 
-import lab_paths  # noqa: F401
 from cluster import Failure, wait_for
 from qemu import Qmp
 

@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 
-import lab_paths  # noqa: F401
 from cluster import run
 
 PACKAGES = ("libvirt-daemon", "libvirt-daemon-driver-qemu", "libvirt-clients", "qemu-system-x86", "qemu-utils")

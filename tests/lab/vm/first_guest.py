@@ -17,11 +17,12 @@ import subprocess
 import sys
 import time
 
-import lab_paths
-from cities import expect
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
+from lab.install.cities import expect
+from lab.install.pages import Page, shows
+from lab.vm.writing_guest import kernel
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from guest import kernel
-from pages import Page, shows
 
 SHELL_PROMPT = "shell$ "
 PROMPTS = (SHELL_PROMPT, "guest# ", "(qemu) ")
@@ -74,7 +75,7 @@ class Terminal:
 def make_clone(cluster):
     """A directory that looks like a built clone, with the guest's kernel downloaded."""
     clone = os.path.join(cluster.root, "clone")
-    links = {"tests": f"{lab_paths.SOURCE}/tests", "Makefile": f"{lab_paths.SOURCE}/Makefile",
+    links = {"tests": f"{folders.SOURCE}/tests", "Makefile": f"{folders.SOURCE}/Makefile",
              "build/release/bin": os.path.abspath(cluster.bindir), "build/guest/kernel": kernel(cluster)}
     for name, target in links.items():
         os.makedirs(os.path.dirname(f"{clone}/{name}"), exist_ok=True)

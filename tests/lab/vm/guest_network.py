@@ -8,17 +8,17 @@ usage: guest_network.py BINDIR DIRECTORY          exit status 77: this machine h
 
 import os
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.install.pages import Page
+from lab.vm import libvirt_guest, unequal
 import guest_image
-import migration
-import unequal
 from cluster import run
 from drill.guard import expect, step
-from pages import Page
 
 GUEST, PORT = "192.168.50.10", "7"
 CHUNK = 8000        # several packets of the full size
@@ -55,11 +55,11 @@ def in_guest(guest, commands):
 
 
 def test(bindir, root):
-    page, raw, guest = Page("how-to/keep-a-guests-address"), os.path.join(root, "vm.raw"), migration.Guest("vm", "raw")
-    guest_image.make_image(migration.kernel(root), raw, wanted=[*guest_image.MODULES, "virtio_net"])
+    page, raw, guest = Page("how-to/keep-a-guests-address"), os.path.join(root, "vm.raw"), libvirt_guest.Guest("vm", "raw")
+    guest_image.make_image(libvirt_guest.kernel(root), raw, wanted=[*guest_image.MODULES, "virtio_net"])
     guest.xml = guest.xml.replace("</devices>", f"{page.xml[0]}</devices>")
-    with unequal.sites(bindir, root, migration.SHARED) as cluster, \
-            migration.hypervisors(cluster, cluster.sites[:2], last="mount -t sysfs sys /sys") as hosts:
+    with unequal.sites(bindir, root, libvirt_guest.SHARED) as cluster, \
+            libvirt_guest.hypervisors(cluster, cluster.sites[:2], last="mount -t sysfs sys /sys") as hosts:
         network = cluster.network
         places = dict(zip(("hv1", "hv2", "gw"), cluster.sites), router=network.topology.sites[cluster.sites[2]].router)
 
@@ -78,20 +78,20 @@ def test(bindir, root):
             rest = page.take("1.")[0].commands.partition("\n")[2]
             run(network.command(site, ["sh", "-ec", f"here={network.address(site)} others='{others}'\n{rest}"]))
         follow("2.")
-        migration.start(guest, hosts[0], raw)
+        libvirt_guest.start(guest, hosts[0], raw)
         in_guest(guest, "busybox ln -s busybox /bin/ip; echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6")    # so it is silent
         follow("3.")
         in_guest(guest, f"ip link show eth0 | busybox grep -q 'mtu 1450'\nbusybox nc -l -p {PORT} -e /bin/cat &\nbusybox sleep 1")
         cluster.spread(cluster.sites, unequal.Distances(30, 2, 20))
         connection, enough = Connection(network, places["router"]), threading.Event()
         connection.echo()
-        migration.move(guest, *hosts)
+        libvirt_guest.move(guest, *hosts)
         follow("4.")
         connection.echo()
         with ThreadPoolExecutor() as pool:
             echoing = pool.submit(connection.echo_until, enough)
             try:
-                migration.move(guest, *hosts[::-1])
+                libvirt_guest.move(guest, *hosts[::-1])
             finally:
                 enough.set()
             echoing.result()
@@ -101,4 +101,4 @@ def test(bindir, root):
 
 
 if __name__ == "__main__":
-    migration.main(test)
+    libvirt_guest.main(test)

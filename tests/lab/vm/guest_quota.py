@@ -10,13 +10,13 @@ import os
 import shutil
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.monitoring.watching import expect
+from lab.operations.tenants import MIB, becomes_member, show
+from lab.vm.writing_guest import kernel, qemu_img
 import guest_image
 import qemu
 from cluster import Cluster, main_guard, run, wait_for
-from guest import kernel, qemu_img
-from projects import MIB, becomes_member, show
-from watching import expect
 
 ROOM_MIB, FILE_MIB = 4, 12
 

@@ -10,7 +10,8 @@ import mmap
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 from cluster import Cluster, Failure, main_guard, mounts, run
 from isolate import open_way_to
 

@@ -15,18 +15,16 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-import lab_paths  # noqa: F401
-import backports
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.durability import homes
+from lab.vm import backports, hypervisor, unequal
+from lab.vm.libvirt_guest import SKIPPED
+from lab.vm.moving_guest import Guest, Kind, boot_options
+from lab.vm.unequal import FAR, LEADER, NEAR, Distances
 import guest_image
-import homes
-import hypervisor
-import unequal
 from cluster import run
 from drill import guard
 from drill.guard import expect, step
-from migration import SKIPPED
-from moving_guest import Guest, Kind, boot_options
-from unequal import FAR, LEADER, NEAR, Distances
 
 # Two guests run at a time.
 PLAN = {Distances(2, 100, 100): {0: Kind(1, "qcow2"), 1: Kind(2, "raw", newer=True)},

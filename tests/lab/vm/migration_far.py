@@ -10,17 +10,17 @@ RTTS="10 50 100" FORMATS="qcow2 raw" CACHES="default none writeback writethrough
 
 import json
 import os
+import sys
 import threading
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.vm import libvirt_guest, unequal
+from lab.vm.libvirt_guest import Guest, check, move, start
+from lab.vm.unequal import FAR, NEAR
 import guest_image
-import migration
-import unequal
 from cluster import Failure, run, wait_for
 from drill import guard
-from migration import Guest, check, move, start
-from unequal import FAR, NEAR
 
 RTTS = [float(word) for word in os.environ.get("RTTS", "10 50 100").split()]
 FORMATS = os.environ.get("FORMATS", "qcow2 raw").split()
@@ -99,7 +99,7 @@ def home_follows(cluster, site, path):
 
 
 def moves(cluster, sites, raw, rtt):
-    with migration.hypervisors(cluster, sites) as both:
+    with libvirt_guest.hypervisors(cluster, sites) as both:
         for form in FORMATS:
             for cache in CACHES:
                 guest = Guest(f"vm-{cache}", form, None if cache == "default" else cache)
@@ -118,9 +118,9 @@ def moves(cluster, sites, raw, rtt):
 
 def test(bindir, root):
     raw = os.path.join(root, "vm.raw")
-    guest_image.make_image(migration.kernel(root), raw)
+    guest_image.make_image(libvirt_guest.kernel(root), raw)
     for rtt in RTTS:
-        options = {**migration.SHARED, "follow_writer": f"{FOLLOW_SECONDS}s"}
+        options = {**libvirt_guest.SHARED, "follow_writer": f"{FOLLOW_SECONDS}s"}
         with unequal.sites(bindir, os.path.join(root, f"rtt{rtt:g}"), options) as cluster:
             sites = cluster.by_role()
             cluster.spread(sites, unequal.Distances(2, rtt, rtt))
@@ -130,4 +130,4 @@ def test(bindir, root):
 
 
 if __name__ == "__main__":
-    migration.main(test)
+    libvirt_guest.main(test)

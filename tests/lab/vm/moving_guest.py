@@ -8,7 +8,6 @@ import subprocess
 import tempfile
 from typing import NamedTuple
 
-import lab_paths  # noqa: F401
 import guest_image
 import qemu
 from cluster import Failure, run, wait_for

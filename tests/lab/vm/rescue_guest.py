@@ -12,12 +12,12 @@ import signal
 import sys
 import time
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.faults.rescuing import Rescue, make_targets, wait_for_images
+from lab.posix.posix_calls import expect
+from lab.vm.writing_guest import Guest, check_files, kernel, qemu_img, start_writer
 import guest_image
 from cluster import Cluster, main_guard, run, wait_for
-from guest import Guest, check_files, kernel, qemu_img, start_writer
-from posix_calls import expect
-from rescuing import Rescue, make_targets, wait_for_images
 
 
 def write_and_die(cluster, image):

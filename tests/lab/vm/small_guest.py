@@ -7,7 +7,8 @@ usage: small_guest.py DIRECTORY
 import os
 import sys
 
-import lab_paths  # noqa: F401
+sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+import lab  # noqa: F401
 import guest_image
 from cluster import Failure
 

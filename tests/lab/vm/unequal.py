@@ -6,7 +6,7 @@ import json
 import os
 from typing import NamedTuple
 
-import lab_paths
+from lab import folders
 from cluster import Failure, run, wait_for
 from drill import net, topology
 from drill.servers import NetCluster
@@ -52,7 +52,7 @@ class Sites(NetCluster):
 @contextlib.contextmanager
 def sites(bindir, root, access=None):
     """They begin CLOSE, with one machine each. Leadership does not follow the load. access: options of the access servers."""
-    t = topology.load(os.path.join(lab_paths.TOPOLOGIES, "triangle.conf"))
+    t = topology.load(os.path.join(folders.TOPOLOGIES, "triangle.conf"))
     t.bfd = ()      # lost packets and a busy machine are not to change the routes
     for site in t.sites.values():
         site.servers.update(hint=1, core=1)

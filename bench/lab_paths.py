@@ -1,1 +1,0 @@
-../tests/lab/lab_paths.py

@@ -1,0 +1,9 @@
+"""Tests with real servers, and the modules that they share. registry.py lists the tests; see tests/README.md.
+
+The package builds on the modules that ship with the drills, such as cluster and workload. They can be imported after it."""
+
+import sys
+
+from lab import folders
+
+sys.path.insert(1, folders.SHIPPED)

@@ -1,0 +1,1 @@
+"""The disaster drills, and those by calendar."""

@@ -1,0 +1,1 @@
+"""The package, its services, and pages of the manual followed to the letter."""

@@ -1,1 +1,0 @@
-kernel_io/kernel_io.py

@@ -1,0 +1,1 @@
+"""Random I/O from three sites, with a checker."""

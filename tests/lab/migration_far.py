@@ -1,1 +1,0 @@
-vm/migration_far.py

@@ -1,0 +1,1 @@
+"""NBD with real clients."""

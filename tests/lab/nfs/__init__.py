@@ -1,0 +1,1 @@
+"""NFS with a real Linux client."""

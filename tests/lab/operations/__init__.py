@@ -1,0 +1,1 @@
+"""The administrator's commands, networks, TLS and projects."""

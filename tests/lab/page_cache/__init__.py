@@ -1,0 +1,1 @@
+"""Coherence of the kernel's page cache."""

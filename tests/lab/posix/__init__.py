@@ -1,0 +1,1 @@
+"""System calls and everyday programs on the mounts of two sites."""

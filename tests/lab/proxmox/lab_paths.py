@@ -1,1 +1,0 @@
-../lab_paths.py

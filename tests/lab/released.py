@@ -1,1 +1,0 @@
-released/released.py

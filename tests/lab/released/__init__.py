@@ -1,0 +1,1 @@
+"""Directories and programs of earlier releases, and upgrades."""

@@ -1,0 +1,1 @@
+"""Programs, guests and clients while their access server is replaced."""

@@ -1,0 +1,1 @@
+"""Large files, directories and catalogs; limits of memory."""
