@@ -60,7 +60,7 @@ def test(cluster):
         goes_on(guest)
     finally:
         guest.stopping.set()
-        guest.thread.join()
+        guest.join()
     blocks = {b["server"]: b["blocks"] for b in json.loads(cluster.distcloud("--json", "file", "show", "/image"))["blocks"]}
     if (blocks.get(cluster.of("core", last)[1].id) or 0) < 8:
         raise Failure(f"the core server that is left in {last} does not have the image: {blocks}")

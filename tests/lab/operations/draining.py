@@ -2,11 +2,9 @@
 
 import json
 import os
-import threading
-import time
 
 from cluster import Failure, wait_for
-from workload import PAGE, longest_gap, record
+from workload import PAGE, Writer, record
 
 FILES = 12
 SIZE = 1_500_000
@@ -14,45 +12,30 @@ GAP_MAX = 3.0       # seconds without a completed fsync; a busy machine, and the
 WRITES_MIN = 50
 
 
-class Guest:
+class Guest(Writer):
     """Writes and syncs pages of one file all the time, as a machine does with its disk."""
 
     def __init__(self, path, number, pauses):
-        self.path, self.number, self.seq, self.pauses, self.times = path, number, 0, pauses, []
-        self.stopping, self.error = threading.Event(), None
-        self.thread = threading.Thread(target=self.run)
-        self.thread.start()
-
-    def run(self):
-        try:
-            fd = os.open(self.path, os.O_RDWR | os.O_CREAT, 0o644)
-            self.times.append(time.monotonic())
-            while not self.stopping.wait(0.005):
-                os.pwrite(fd, record(self.number, self.seq + 1, self.seq % 64), self.seq % 64 * PAGE)
-                os.fsync(fd)
-                self.seq += 1
-                self.times.append(time.monotonic())
-            os.close(fd)
-        except OSError as e:
-            self.error = e
+        super().__init__(number, path, pace=0.005)
+        self.pauses = pauses
+        self.start()
 
     def stop(self):
         """On a slow disk it may have to go on for a while: few writes would prove little."""
-        wait_for(f"{WRITES_MIN} writes to {self.path}", lambda: self.seq >= WRITES_MIN or self.error, 120)
-        self.stopping.set()
-        self.thread.join()
-        longest = longest_gap(self.times, pauses=self.pauses)
+        wait_for(f"{WRITES_MIN} writes to {self.path}", lambda: self.count() >= WRITES_MIN or self.error, 120)
+        if not super().stop():
+            raise Failure(f"the writer of {self.path} hangs")
+        longest = self.longest_gap(pauses=self.pauses)
         if self.error:
-            raise Failure(f"the writer of {self.path} ended after {self.seq} writes: {self.error}")
+            raise Failure(f"the writer of {self.path} ended after {self.count()} writes: {self.error}")
         if longest > GAP_MAX:
             raise Failure(f"the writer of {self.path} waited {longest:.1f} s for one write")
-        print(f"{self.seq} writes and syncs meanwhile, the longest took {longest:.2f} s", flush=True)
+        print(f"{self.count()} writes and syncs meanwhile, the longest took {longest:.2f} s", flush=True)
 
     def check(self, path):
         with open(path, "rb") as f:
-            for page in range(min(self.seq, 64)):
-                last = self.seq - (self.seq - 1 - page) % 64
-                if f.read(PAGE) != record(self.number, last, page):
+            for page, last in sorted(self.acked.items()):
+                if os.pread(f.fileno(), PAGE, page * PAGE) != record(self.number, last, page):
                     raise Failure(f"{path}: page {page} is not that of write {last}")
 
 
