@@ -13,6 +13,4 @@ dc_executable(enlarge_store enlarge_store.c LIBS dc_store dc_kv_lmdb)
 dc_executable(nfs_bench nfs_bench.c LIBS dc_nfs_client)
 if(NOT DC_SANITIZE)
 	dc_executable(guest_load guest_load_sys.c LIBS -static)
-	dc_test(iozone COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/tests/lab/scale/iozone.py
-		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${CMAKE_BINARY_DIR}/lab/iozone LABELS lab check COMPUTES)
 endif()

@@ -46,9 +46,6 @@ function(dc_test name)
 	endif()
 endfunction()
 
-# What real servers need.
-set(DC_LAB_NEEDS root fuse io_uring namespaces)
-
 # dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).
 function(dc_unit_test name)
 	cmake_parse_arguments(ARG "" "" "LIBS;NEEDS" ${ARGN})

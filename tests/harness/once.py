@@ -13,7 +13,8 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 RESULTS = {0: "passed", 77: "skipped"}
 
 # alone: nothing runs beside it. shares: two parts that name the same thing there do not run at the same time.
-Part = collections.namedtuple("Part", "name argv directory alone shares")
+# needs: as contain.py takes them.
+Part = collections.namedtuple("Part", "name argv directory alone shares needs", defaults=["-"])
 Note = collections.namedtuple("Note", "result commit seconds")
 Run = collections.namedtuple("Run", "part process commit began")
 
@@ -51,7 +52,8 @@ def start(part, notes):
     """In a session of its own: Ctrl-C reaches only the runner, which so takes no interrupted part for a failed one."""
     with open(notes.log(part.name), "w") as log:
         print(*part.argv, file=log, flush=True)
-        process = subprocess.Popen([sys.executable, "-B", f"{HERE}/contain.py", part.name, part.directory, "-", *part.argv],
+        process = subprocess.Popen([sys.executable, "-B", f"{HERE}/contain.py", part.name, part.directory, part.needs,
+                                    *part.argv],
                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
     print(f"{time.strftime('%T')} {part.name} begins", flush=True)
     return Run(part, process, commit(), time.monotonic())

@@ -17,11 +17,3 @@ dc_thread_test(kick LIBS dc_fuse)
 dc_thread_test(log LIBS dc_base)
 dc_thread_test(net LIBS dc_net)
 dc_thread_test(kv_worker LIBS dc_kv_worker dc_kv_lmdb)
-
-if(DC_SANITIZE STREQUAL "thread")
-	dc_test(servers COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/lab/faults/threads.py
-		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${CMAKE_BINARY_DIR}/lab/threads LABELS thread
-		NEEDS ${DC_LAB_NEEDS} DIRECTORY ${CMAKE_BINARY_DIR}/lab/threads MEGABYTES 1500
-		SECONDS 60 LIMIT 990 ENVIRONMENT LAB_SECONDS=900 LAB_SMALL=yes
-		TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/suppressions.txt)
-endif()

@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 FEATURES = ("fuse", "nfs", "nbd", "migration", "upgrade", "drill")
+DECLARED = {"sim": "QUICK of tests/sim/CMakeLists.txt", "lab": "a quick() of tests/lab/registry.py"}
 
 
 def quick_labels(build):
@@ -31,7 +32,7 @@ def main():
         sys.exit("docs/reference/promises.md has no promises")
     tests = quick_labels(build)
     wanted = [("sim", p) for p in promises] + [("lab", p) for p in (*promises, *FEATURES)]
-    missing = [f"make test has no {kind} test for {what}: add it to QUICK in tests/{kind}/CMakeLists.txt"
+    missing = [f"make test has no {kind} test for {what}: name it in {DECLARED[kind]}"
                for kind, what in wanted if not any({kind, what} <= labels for labels in tests)]
     sys.exit("\n".join(missing) or None)
 

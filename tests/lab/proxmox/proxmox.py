@@ -6,15 +6,14 @@ usage: proxmox.py BINDIR DIRECTORY [PART...]    (all parts, if none is named)
 """
 
 import os
-import re
 import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab import folders
+from lab import registry
 from lab.monitoring.watching import expect
 from lab.nbd import nbd_lab
 from lab.proxmox import pve_disks, pve_guests, pve_listings, pve_moves, pve_storages, pve_tasks
-from lab.proxmox.pve_nodes import Node, read
+from lab.proxmox.pve_nodes import Node
 from lab.vm.writing_guest import kernel
 from cluster import Cluster, main_guard
 
@@ -42,7 +41,8 @@ class Lab:
 
 
 def test(cluster):
-    in_suite = " ".join(re.findall(r"lab_test\(proxmox[^)]*", read(f"{folders.TESTS}/CMakeLists.txt"))).split()
+    in_suite = [word for entry in registry.TESTS if entry.script == "proxmox/proxmox.py" and entry.tier != "soak"
+                for word in entry.words.split()]
     expect(set(PARTS) - set(in_suite) == {"other_content"}, "the manual says that only other_content is left to the soak")
     nbd_lab.turn_on(cluster)
     cluster.of("access")[2].options.clear()
