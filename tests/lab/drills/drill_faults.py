@@ -328,4 +328,5 @@ def test(bindir, root):
         expect("the network's end has mended it", f.read() == "whole")
 
 
-sys.exit(guard.main(lambda *args: guard.patiently(test, *args)))
+if __name__ == "__main__":
+    sys.exit(guard.main(lambda *args: guard.patiently(test, *args)))

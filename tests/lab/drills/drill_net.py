@@ -280,4 +280,5 @@ def test(bindir, root):
         cleanup()
 
 
-sys.exit(guard.main(lambda *args: guard.patiently(test, *args)))
+if __name__ == "__main__":
+    sys.exit(guard.main(lambda *args: guard.patiently(test, *args)))

@@ -233,4 +233,5 @@ def test(bindir, root):
         carry_out(bindir, root, name, int(os.environ.get("ROUNDS", "1")))
 
 
-sys.exit(guard.main(test, kernel if any(name.startswith("vm-") for name in DRILLS) else None))
+if __name__ == "__main__":
+    sys.exit(guard.main(test, kernel if any(name.startswith("vm-") for name in DRILLS) else None))

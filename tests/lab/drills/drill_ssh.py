@@ -594,4 +594,5 @@ def test(bindir, root):
     expect("no server is left", not processes(f"{root}/net/"))
 
 
-sys.exit(guard.main(test))
+if __name__ == "__main__":
+    sys.exit(guard.main(test))

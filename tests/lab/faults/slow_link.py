@@ -89,4 +89,5 @@ def test(bindir, root):
             cluster.remove()
 
 
-sys.exit(guard.main(test))
+if __name__ == "__main__":
+    sys.exit(guard.main(test))
