@@ -2,4 +2,9 @@ if(TARGET dc_ctl)
 	dc_unit_test(ctl_codes_test test_codes.c test_daily.c test_rescue.c test_since.c LIBS dc_ctl dc_disk_uring
 		NEEDS io_uring)
 	dc_unit_test(ctl_commands_test test_check.c test_commands.c test_hardware.c test_plan.c LIBS dc_ctl)
+	dc_executable(recorded_distcloud recorded/replay.c ${PROJECT_SOURCE_DIR}/cli/main.c LIBS dc_ctl)
+	target_link_options(recorded_distcloud PRIVATE LINKER:--wrap=ask,--wrap=ask_connect,--wrap=ask_connected)
+	dc_executable(recorded_metrics recorded/metrics.c LIBS dc_web)
+	dc_test(recorded_status COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recorded/compare.py
+		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS unit check quick SECONDS 5)
 endif()

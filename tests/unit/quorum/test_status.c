@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/kv/kv_ops.h"
 #include "tests/unit/quorum/rig.h"
@@ -155,4 +156,51 @@ Test(status, a_former_leader_does_not_report_what_it_counted_in_its_term)
 	cr_assert_neq((unsigned)rig_leader(&g), first);
 	cr_assert(counted_moves((unsigned)rig_leader(&g)));
 	cr_assert_not(counted_moves(first));
+}
+
+/* --- whole answers --- */
+
+static void note_status(json_t *seen, const char *state, unsigned i)
+{
+	json_object_set_new(seen, state, hint_status_json(g.node[i].hint));
+}
+
+/* With $RECORD it writes the file anew. */
+Test(status, is_as_recorded)
+{
+	json_t *seen = json_object(), *recorded, *status;
+	const char *state;
+	unsigned leader;
+
+	rig_init(&g, 3, 4, 1);
+	for (unsigned i = 0; i < 3; i++)
+		rig_start(&g, i);
+	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
+	leader = (unsigned)rig_leader(&g);
+	note_status(seen, "empty", leader);
+	for (unsigned i = 0; i < 4; i++) {
+		g.client[i].kind = i < 3 ? SERVER_CORE : SERVER_ACCESS;
+		g.client[i].total = (uint64_t)1 << 40;
+		g.client[i].free = g.client[i].total / (i == 2 ? 15 : 2);
+		rig_open(&g, i);
+	}
+	cr_assert_eq(rig_create(&g, 3, "disk"), STATUS_OK);
+	rig_run(&g, NSEC_SEC);
+	note_status(seen, "running", leader);
+	note_status(seen, "follower", (leader + 1) % 3);
+	rig_kill(&g, (leader + 1) % 3);
+	g.client[0].beating = g.client[3].beating = false;
+	rig_run(&g, 5 * NSEC_SEC);
+	note_status(seen, "lapsed", leader);
+	g.client[1].beating = g.client[2].beating = false;
+	rig_run(&g, 120 * NSEC_SEC);
+	note_status(seen, "ended", leader);
+	if (getenv("RECORD"))
+		cr_assert_eq(json_dump_file(seen, RECORDED_STATUS, JSON_INDENT(1) | JSON_SORT_KEYS), 0);
+	recorded = json_load_file(RECORDED_STATUS, 0, NULL);
+	json_object_foreach(seen, state, status)
+		cr_expect(json_equal(status, json_object_get(recorded, state)),
+		          "%s differs: run this test with RECORD=1, and see git diff", state);
+	json_decref(recorded);
+	json_decref(seen);
 }
