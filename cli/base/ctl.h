@@ -36,4 +36,4 @@ struct ctl {
 const char *ctl_text(const json_t *object, const char *key); /* "" if absent */
 uint64_t ctl_number(const json_t *object, const char *key);  /* 0 if absent */
 bool ctl_is(const json_t *object, const char *key, const char *text);
-const json_t *ctl_entry(const json_t *list, server_id_t id); /* in a list of the status; NULL: none */
+const json_t *ctl_entry(const json_t *list, server_id_t id); /* in a list of an answer; NULL: none */

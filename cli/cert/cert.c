@@ -90,13 +90,11 @@ static enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused UNUSED)
 static bool make_ca(struct ctl *c)
 {
 	const nsec_t end = clock_boottime() + c->timeout;
-	json_t *status = ctl_get_status(c), *answer = NULL, *s, *leader = NULL;
+	struct cluster_status *status = ctl_get_status(c);
+	const struct status_server *leader = status ? status_find(status, status->leader) : NULL;
+	json_t *answer = NULL;
 	bool made;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (ctl_number(s, "id") == ctl_number(status, "leader"))
-			leader = s;
 	while (leader && !json_object_get(answer, "ca") && clock_boottime() < end) {
 		json_decref(answer);
 		answer = ctl_ask_server(c, leader, "ca-new", NULL);
@@ -104,12 +102,12 @@ static bool make_ca(struct ctl *c)
 	}
 	if (status && !json_object_get(answer, "ca"))
 		fprintf(stderr,
-		        "distcloud: hint server %" PRIu64 " has made no CA: see its log, and repeat the "
+		        "distcloud: hint server %" PRIu32 " has made no CA: see its log, and repeat the "
 		        "command\n",
-		        ctl_number(status, "leader"));
+		        status->leader);
 	made = json_object_get(answer, "ca") && set_mode(c, TLS_OFFERED, json_object_get(answer, "ca"));
 	json_decref(answer);
-	json_decref(status);
+	status_free(status);
 	return made;
 }
 

@@ -33,9 +33,10 @@ bool cert_restart(const struct ctl *c,
 json_t *ctl_cert_view(struct ctl *c);
 void ctl_print_certs(const json_t *view);
 json_t *cert_row(const json_t *view, server_id_t id); /* NULL: there is none */
+bool cert_server_in_service(const json_t *row);
 /* NULL, or a sentence, to be given to mem_free(), on the first server that does not use TLS as it could. */
 char *cert_first_unready(const json_t *view, bool absent_too);
 /* The same on the first one that has not stored the present trust. */
 char *cert_first_unaware(const json_t *view, bool absent_too);
 /* After ctl_add_releases(): adds "tls", a notice unless it is demanded, and warnings. */
-void ctl_add_tls(struct ctl *c, json_t *status);
+void ctl_add_tls(struct ctl *c, struct cluster_status *status);

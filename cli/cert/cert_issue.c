@@ -54,7 +54,8 @@ bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyri
 	return good;
 }
 
-static void take_signed(struct ctl *c UNUSED, const json_t *server UNUSED, json_t *answer, void *ctx)
+static void take_signed(struct ctl *c UNUSED, const struct status_server *server UNUSED, json_t *answer,
+                        void *ctx)
 {
 	struct signing *s = ctx;
 
@@ -63,7 +64,8 @@ static void take_signed(struct ctl *c UNUSED, const json_t *server UNUSED, json_
 
 bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out)
 {
-	json_t *status = ctl_get_status(c), *args, *recorded = NULL;
+	struct cluster_status *status = ctl_get_status(c);
+	json_t *args, *recorded = NULL;
 	char machine[TLS_MACHINE_BYTES];
 	struct tls_key key = {0};
 	struct signing signing = {&key, out, false};
@@ -82,8 +84,7 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 		json_object_set(args, "id", json_object_get(recorded, "id"));
 	}
 	for (end = clock_boottime() + c->timeout; recorded && !signing.done && clock_boottime() < end;) {
-		ctl_ask_all(c, json_object_get(status, "servers"), "hint", "ca-sign", args, take_signed,
-		            &signing);
+		ctl_ask_all(c, &status->servers, SERVER_HINT, "ca-sign", args, take_signed, &signing);
 		if (!signing.done)
 			ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
@@ -94,7 +95,7 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 		      stderr);
 	json_decref(recorded);
 	json_decref(args);
-	json_decref(status);
+	status_free(status);
 	return signing.done;
 }
 
@@ -266,7 +267,7 @@ static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name
 /* It has not told of its keys in time, but the leader hears it. A new certificate would cut it off. */
 static bool runs_unheard(const json_t *row, const struct config *server)
 {
-	return !json_object_get(row, "tls") && ctl_is(row, "state", "valid") && ctl_is(row, "server", "up") &&
+	return !json_object_get(row, "tls") && ctl_is(row, "state", "valid") && cert_server_in_service(row) &&
 	       files_in_use(server->directory);
 }
 

@@ -23,21 +23,21 @@ json_t *cert_row(const json_t *view, server_id_t id)
 
 /* --- gathering --- */
 
-static void add_server(json_t *view, const json_t *server)
+static void add_server(json_t *view, const struct status_server *server)
 {
-	json_t *row = cert_row(view, (server_id_t)ctl_number(server, "id"));
+	json_t *row = cert_row(view, server->id);
 
 	if (!row) {
-		row = json_pack("{s:I, s:s, s:s}", "id", (json_int_t)ctl_number(server, "id"), "kind",
-		                ctl_text(server, "kind"), "state", "none");
+		row = json_pack("{s:I, s:s, s:s}", "id", (json_int_t)server->id, "kind",
+		                server_kind_text(server), "state", "none");
 		json_array_append_new(json_object_get(view, "certs"), row);
 	}
-	json_object_set(row, "server", json_object_get(server, "state"));
-	json_object_set(row, "tls", json_object_get(server, "tls"));
+	admin_put_text(row, "server", server_state_text(server));
+	json_object_set(row, "tls", json_object_get(server->other, "tls"));
 }
 
 /* `status` has the servers' own answers. */
-static json_t *view_of(struct ctl *c, const json_t *status)
+static json_t *view_of(struct ctl *c, const struct cluster_status *status)
 {
 	uint8_t fingerprint[TLS_FINGERPRINT_BYTES];
 	json_t *view = NULL, *o;
@@ -56,27 +56,32 @@ static json_t *view_of(struct ctl *c, const json_t *status)
 	admin_put_hex(view, "ca", fingerprint, ca.len > 0 ? sizeof(fingerprint) : 0);
 	json_array_foreach(json_object_get(view, "certs"), i, o)
 		admin_put_text(o, "kind", tls_kind_name((enum server_kind)ctl_number(o, "kind")));
-	json_array_foreach(json_object_get(status, "servers"), i, o)
-		add_server(view, o);
-	json_array_foreach(json_object_get(status, "votes"), i, o)
-		json_object_set(cert_row(view, (server_id_t)ctl_number(o, "id")), "vote",
-		                json_object_get(o, "vote"));
+	FOR_EACH_IN(s, &status->servers)
+		add_server(view, s);
+	FOR_EACH_IN(v, &status->votes)
+		admin_put_bool(cert_row(view, v->id), "vote", v->vote);
 	return view;
 }
 
 json_t *ctl_cert_view(struct ctl *c)
 {
-	json_t *status = ctl_get_status(c), *view;
+	struct cluster_status *status = ctl_get_status(c);
+	json_t *view;
 
 	if (!status)
 		return NULL;
 	ctl_add_releases(c, status);
 	view = view_of(c, status);
-	json_decref(status);
+	status_free(status);
 	return view;
 }
 
 /* --- judging --- */
+
+bool cert_server_in_service(const json_t *row)
+{
+	return state_is_in_service(server_state_named(ctl_text(row, "server")));
+}
 
 static char *about(const json_t *row, const char *what, const char *more)
 {
@@ -97,7 +102,7 @@ static char *unready(const json_t *row, bool absent_too)
 	if (!tls && absent_too && ctl_is(row, "state", "none"))
 		return about(row, "does not answer, and has no certificate: ",
 		             "start it, or leave it out with distcloud cert revoke");
-	if (!tls && absent_too && (ctl_is(row, "state", "pending") || ctl_is(row, "server", "up")))
+	if (!tls && absent_too && (ctl_is(row, "state", "pending") || cert_server_in_service(row)))
 		return about(row, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
 	lack = problem_cert_lack(row);
 	why = lack ? about(row, lack, "") : NULL;
@@ -202,23 +207,22 @@ void ctl_print_certs(const json_t *view)
 /* --- status --- */
 
 /* Without a CA at any server the leader is not asked: it may be of a release that knows none. */
-void ctl_add_tls(struct ctl *c, json_t *status)
+void ctl_add_tls(struct ctl *c, struct cluster_status *status)
 {
 	bool has_ca = c->keys && c->keys->ring.cert.len > 0;
-	json_t *view = NULL, *s;
-	size_t i;
+	json_t *view = NULL;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		has_ca |= json_object_get(s, "tls") && !ctl_is(json_object_get(s, "tls"), "mode", "off");
-	if (has_ca && ctl_number(status, "level") >= LEVEL_TLS && !(view = view_of(c, status)))
+	FOR_EACH_IN(s, &status->servers)
+		has_ca |= json_object_get(s->other, "tls") &&
+		          !ctl_is(json_object_get(s->other, "tls"), "mode", "off");
+	if (has_ca && status->level >= LEVEL_TLS && !(view = view_of(c, status)))
 		return;
-	admin_put_text(status, "tls", view ? ctl_text(view, "mode") : "off");
-	if (ctl_is(status, "tls", "off"))
-		PROBLEM_ADD(status, TLS_OFF,
-		            .detail = ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : "");
+	admin_put_text(status->other, "tls", view ? ctl_text(view, "mode") : "off");
+	if (ctl_is(status->other, "tls", "off"))
+		PROBLEM_ADD(status, TLS_OFF, .detail = status->level < LEVEL_TLS ? "after the upgrade, " : "");
 	else
 		problems_of_certs(status, json_object_get(view, "certs"));
-	if (ctl_is(status, "tls", "offered"))
+	if (ctl_is(status->other, "tls", "offered"))
 		PROBLEM_ADD(status, TLS_OFFERED);
 	json_decref(view);
 }

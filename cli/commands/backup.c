@@ -48,9 +48,9 @@ const char *ctl_image_text(const struct catalog_image *im)
 	return text;
 }
 
-void ctl_print_backup(const json_t *status)
+void ctl_print_backup(const struct cluster_status *status)
 {
-	const json_t *b = json_object_get(status, "backup");
+	const json_t *b = status_section(status, "backup");
 
 	if (ctl_number(b, "time_ms"))
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"

@@ -4,7 +4,7 @@
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/commands/commands.h"
 
-void ctl_print_backup(const json_t *status);
+void ctl_print_backup(const struct cluster_status *status);
 
 /* Both live until the next call. */
 const char *ctl_age_text(uint64_t seconds);                 /* "5 min" */

@@ -1,7 +1,7 @@
 /* The bad pages that status shows. */
 #include "cli/commands/commands.h"
 
-static void add_bad(struct ctl *c, const json_t *server, json_t *answer, void *list)
+static void add_bad(struct ctl *c, const struct status_server *server, json_t *answer, void *list)
 {
 	json_t *b, *row;
 	size_t i;
@@ -9,7 +9,7 @@ static void add_bad(struct ctl *c, const json_t *server, json_t *answer, void *l
 	(void)c;
 	json_array_foreach(json_object_get(answer, "bad"), i, b) {
 		row = json_deep_copy(b);
-		json_object_set_new(row, "server", json_integer((json_int_t)ctl_number(server, "id")));
+		json_object_set_new(row, "server", json_integer((json_int_t)server->id));
 		json_array_append_new(list, row);
 	}
 }
@@ -42,20 +42,17 @@ static size_t servers_with(const json_t *list, const json_t *page)
 	return n;
 }
 
-static bool is_listed(const json_t *status, const json_t *page)
+static bool is_listed(const struct cluster_status *status, const json_t *page)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (problem_is(p, PROBLEM_PAGES_LOST) && same(p, page, "ino"))
+	FOR_EACH_IN(p, &status->problems)
+		if (p->code == PROBLEM_PAGES_LOST && p->ino == ctl_number(page, "ino"))
 			return true;
 	return false;
 }
 
 /* Adds "path" and "lost" to the rows of the file of `first`. An attribute record is never lost: a recovery
  * makes a new one. One that cannot read an intent log says so. */
-static void judge_file(struct ctl *c, json_t *status, const json_t *list, const json_t *first)
+static void judge_file(struct ctl *c, struct cluster_status *status, const json_t *list, const json_t *first)
 {
 	json_t *file = file_of(c, ctl_number(first, "ino")), *row;
 	const size_t replicas = json_array_size(json_object_get(file, "sites"));
@@ -79,14 +76,14 @@ static void judge_file(struct ctl *c, json_t *status, const json_t *list, const 
 	json_decref(file);
 }
 
-void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only)
+void ctl_add_bad_pages(struct ctl *c, struct cluster_status *status, uint64_t only)
 {
 	json_t *list = json_array(), *row;
 	size_t i;
 
-	ctl_ask_all(c, json_object_get(status, "servers"), "core", "scrub-report", NULL, add_bad, list);
+	ctl_ask_all(c, &status->servers, SERVER_CORE, "scrub-report", NULL, add_bad, list);
 	json_array_foreach(list, i, row)
 		if (!json_object_get(row, "lost") && (!only || ctl_number(row, "ino") == only))
 			judge_file(c, status, list, row);
-	json_object_set_new(status, "bad_pages", list);
+	json_object_set_new(status->other, "bad_pages", list);
 }

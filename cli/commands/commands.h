@@ -21,21 +21,23 @@ enum ctl_exit ctl_show(struct ctl *c, const struct shown *s, json_t *args);
  * has repaired yet, at most 64 of each. Also adds the problem of a lost page if the leader lacks it: it
  * learns of one with the next reports, and below LEVEL_PROBLEMS never.
  * only: if not 0, only the file with this inode gets "path", "lost" and a problem. */
-void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
+void ctl_add_bad_pages(struct ctl *c, struct cluster_status *status, uint64_t only);
 
 /* --- format_sys.c --- */
 /* The lines that name a voter of the status in configuration `c`. mem_free() them. */
-char *ctl_voter_sections(const struct config *c, const json_t *status, server_id_t id, const char *addr);
+char *ctl_voter_sections(const struct config *c, const struct cluster_status *status, server_id_t id,
+                         const char *addr);
 
 /* --- may_stop.c --- */
-/* Whether that entry of the status' servers may be stopped now, by its "problems". *why is a sentence;
+/* Whether that entry of the status' servers may be stopped now, by its problems. *why is a sentence;
  * mem_free() it. */
-bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
-/* The same for an array of entries that stop together. It says nothing of the programs on their mounts. */
-bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why);
+bool ctl_may_stop(const struct cluster_status *status, const struct status_server *server, char **why);
+/* The same for a list of entries that stop together. It says nothing of the programs on their mounts. */
+bool ctl_may_stop_all(const struct cluster_status *status, const struct server_list *servers, char **why);
 /* The files with local durability whose last commits no running core server but these may have. key: "in_use"
  * counts those whose writer is heard, and "unrecovered" the others. */
-uint64_t ctl_logs_only_on(const json_t *status, const json_t *servers, const char *key);
+uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *servers,
+                          const char *key);
 
 /* --- site.c --- */
 json_t *ctl_site_described(const struct config *c, const char *name); /* for the verb; NULL: it has none */
@@ -43,7 +45,7 @@ json_t *ctl_site_described(const struct config *c, const char *name); /* for the
 /* --- vote.c --- */
 struct vote_wish_text {
 	server_id_t id;
-	const char *goal;    /* "vote", "no-vote" or "gone" */
+	enum hint_goal goal;
 	const char *addr;    /* needed for a server that is no member yet; may be NULL */
 };
 /* Orders one change of the votes and waits for it, as long as it advances; says on standard error why not.
@@ -59,7 +61,8 @@ extern const char ctl_two_sites_note[]; /* what that prints */
 void ctl_print_moves(const json_t *moves, bool always);
 
 /* --- top.c --- */
-void ctl_add_overview(struct ctl *c, json_t *status);     /* "io" and warnings, if there are statistics */
+/* "io" and warnings, if there are statistics. */
+void ctl_add_overview(struct ctl *c, struct cluster_status *status);
 void ctl_print_io(const json_t *with_io);
 
 /* --- incidents.c --- */

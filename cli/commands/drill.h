@@ -5,4 +5,4 @@
 
 void drill_print_report(const json_t *report);
 void drill_print_schedule(const char *before, const json_t *schedule);
-void drill_print_status(const json_t *status);
+void drill_print_status(const struct cluster_status *status);

@@ -63,9 +63,9 @@ void drill_print_schedule(const char *before, const json_t *schedule)
 	printf(", for %g s\n", seconds_of(settings, "length_ms"));
 }
 
-void drill_print_status(const json_t *status)
+void drill_print_status(const struct cluster_status *status)
 {
-	const json_t *drill = json_object_get(status, "drill"), *running = json_object_get(drill, "running");
+	const json_t *drill = status_section(status, "drill"), *running = json_object_get(drill, "running");
 	const json_t *schedule = json_object_get(drill, "schedule"), *passed = json_object_get(drill, "passed");
 
 	if (running)

@@ -12,7 +12,8 @@ char *durability_choices(const json_t *group, const json_t *log); /* for a log t
 char *durability_last_takeover(const json_t *group);              /* NULL: there was none */
 void durability_print_group(const json_t *group);
 void durability_print_file(const json_t *group);    /* the "group" of one file; NULL: it is in none */
-void durability_print_status(const json_t *status); /* nothing unless there is a group or a log */
+/* Nothing unless there is a group or a log. */
+void durability_print_status(const struct cluster_status *status);
 
 /* --- durability_show.c --- */
 /* The group that has this path, and those below it; `given` NULL: all. NULL: the reason is printed. */

@@ -190,10 +190,10 @@ void durability_print_file(const json_t *group)
 	print_line("last takeover:", durability_last_takeover(group));
 }
 
-void durability_print_status(const json_t *status)
+void durability_print_status(const struct cluster_status *status)
 {
-	const json_t *d = json_object_get(status, "durability"), *group, *home;
-	const uint64_t groups = ctl_number(d, "groups"), logs = ctl_number(d, "logs");
+	const json_t *d = status_section(status, "durability"), *group, *home;
+	const uint64_t groups = status->local_groups, logs = ctl_number(d, "logs");
 	uint64_t in_use = 0;
 	size_t i;
 
@@ -204,9 +204,9 @@ void durability_print_status(const json_t *status)
 	json_array_foreach(json_object_get(d, "homes"), i, home)
 		in_use += ctl_number(home, "in_use");
 	if (in_use > 0)
-		printf("; the other sites are %s behind", durability_span(ctl_number(d, "behind_ms")));
-	if (logs > in_use + ctl_number(d, "waiting_files"))
-		printf("; %" PRIu64 " to recover", logs - in_use - ctl_number(d, "waiting_files"));
+		printf("; the other sites are %s behind", durability_span(status->local_behind_ms));
+	if (logs > in_use + status->local_waiting)
+		printf("; %" PRIu64 " to recover", logs - in_use - status->local_waiting);
 	putchar('\n');
 	json_array_foreach(json_object_get(d, "waiting"), i, group)
 		printf("local:    %s waits for its home %s, or for a takeover\n", ctl_text(group, "path"),

@@ -101,11 +101,11 @@ static void say_stakes(FILE *out, const char *given, const json_t *plan)
 
 /* --- when it gains nothing --- */
 
-static uint64_t size_now(struct ctl *c, const json_t *status, const json_t *file)
+static uint64_t size_now(struct ctl *c, const struct cluster_status *status, const json_t *file)
 {
-	const json_t *writer = problem_server(status, ctl_number(file, "writer"));
+	const struct status_server *writer = status_find(status, ctl_number(file, "writer"));
 	json_t *args = json_pack("{s:O}", "ino", json_object_get(file, "ino"));
-	json_t *answer = writer && ctl_server_runs(writer) ? ctl_ask_server(c, writer, "file", args) : NULL;
+	json_t *answer = server_runs(writer) ? ctl_ask_server(c, writer, "file", args) : NULL;
 	const uint64_t size = json_object_get(answer, "size") ? ctl_number(answer, "size") : INT64_MAX;
 
 	json_decref(answer);
@@ -116,7 +116,8 @@ static uint64_t size_now(struct ctl *c, const json_t *status, const json_t *file
 /* Only its writer knows the size of a file that is held. */
 static void say_written(struct ctl *c, FILE *out, const json_t *written)
 {
-	json_t *status = json_array_size(written) > 0 ? ctl_get_status(c) : NULL, *file;
+	struct cluster_status *status = json_array_size(written) > 0 ? ctl_get_status(c) : NULL;
+	json_t *file;
 	size_t i;
 
 	if (!status)
@@ -134,7 +135,7 @@ static void say_written(struct ctl *c, FILE *out, const json_t *written)
 		else if (size > before && size != INT64_MAX)
 			fprintf(out, "- %s gains nothing now: it is growing.\n", ctl_text(file, "path"));
 	}
-	json_decref(status);
+	status_free(status);
 }
 
 static void say_gain(struct ctl *c, FILE *out, const json_t *plan)

@@ -87,40 +87,41 @@ static void take_file(json_t *group, uint64_t server, const json_t *told)
 	admin_put_text(file, "obstacle", ctl_text(told, "obstacle"));
 }
 
-static void take_answer(struct ctl *c UNUSED, const json_t *server, json_t *answer, void *groups)
+static void take_answer(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *groups)
 {
 	json_t *group, *told;
 	size_t i;
 
 	json_array_foreach(groups, i, group)
-		note_writer(group, ctl_number(server, "id"), answer != NULL);
+		note_writer(group, server->id, answer != NULL);
 	json_array_foreach(json_object_get(answer, "files"), i, told)
 		if ((group = with_ino(groups, ctl_number(told, "group"))))
-			take_file(group, ctl_number(server, "id"), told);
+			take_file(group, server->id, told);
 }
 
 /* The leader has the lag only as of a heartbeat, and for one group of each server. */
 static bool ask_writers(struct ctl *c, json_t *groups)
 {
-	json_t *status = ctl_get_status(c), *running, *o;
+	struct cluster_status *status = ctl_get_status(c);
+	struct server_list running = {0};
+	json_t *o;
 	size_t i;
 
 	if (!status)
 		return false;
-	running = json_array();
-	json_array_foreach(json_object_get(status, "servers"), i, o)
-		if (ctl_server_runs(o))
-			json_array_append(running, o);
+	FOR_EACH_IN(s, &status->servers)
+		if (server_runs(s))
+			LIST_ADD(&running, s);
 	json_array_foreach(groups, i, o)
 		json_object_set_new(o, "unlogged", json_array());
-	ctl_ask_all(c, running, "access", "local-files", NULL, take_answer, groups);
+	ctl_ask_all(c, &running, SERVER_ACCESS, "local-files", NULL, take_answer, groups);
 	json_array_foreach(groups, i, o) {
 		if (json_object_get(o, "told_ms") && !json_object_get(o, "unheard"))
 			admin_put(o, "behind_ms", ctl_number(o, "told_ms"));
 		json_object_del(o, "told_ms");
 	}
-	json_decref(running);
-	json_decref(status);
+	mem_free(running.at);
+	status_free(status);
 	return true;
 }
 

@@ -12,11 +12,10 @@ struct file_blocks {
 };
 
 /* A server counts the blocks of a large file in several answers. */
-static void add_blocks(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void add_blocks(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
 	struct file_blocks *f = ctx;
-	json_t *row = json_pack("{s:I, s:s}", "server", (json_int_t)ctl_number(server, "id"), "site",
-	                        ctl_text(server, "site"));
+	json_t *row = json_pack("{s:I, s:s}", "server", (json_int_t)server->id, "site", server->site);
 	uint64_t blocks = ctl_number(answer, "blocks"), bytes = ctl_number(answer, "bytes"), next;
 
 	json_incref(answer);
@@ -119,15 +118,12 @@ static void print_file(const json_t *file)
 }
 
 /* While a file is held only its holder knows the size, as for stat(2). */
-static void add_holder(struct ctl *c, json_t *file, const json_t *servers, json_t *which)
+static void add_holder(struct ctl *c, json_t *file, const struct cluster_status *status, json_t *which)
 {
 	uint64_t holder = ctl_number(file, "holder");
-	json_t *s, *answer = NULL;
-	size_t i;
+	const struct status_server *s = holder ? status_find(status, holder) : NULL;
+	json_t *answer = s ? ctl_ask_server(c, s, "file", which) : NULL;
 
-	json_array_foreach(servers, i, s)
-		if (holder && ctl_number(s, "id") == holder)
-			answer = ctl_ask_server(c, s, "file", which);
 	if (json_is_true(json_object_get(answer, "held"))) {
 		json_object_set(file, "size", json_object_get(answer, "size"));
 		json_object_set(file, "unflushed_bytes", json_object_get(answer, "unflushed_bytes"));
@@ -143,7 +139,8 @@ static void add_holder(struct ctl *c, json_t *file, const json_t *servers, json_
 static enum ctl_exit ask_servers(struct ctl *c, json_t *file)
 {
 	struct file_blocks blocks = {.ino = ctl_number(file, "ino")};
-	json_t *status, *which;
+	struct cluster_status *status;
+	json_t *which;
 
 	if (!json_object_get(file, "block_bytes"))
 		return CTL_OK; /* the catalog knows everything about directories and the like */
@@ -152,11 +149,11 @@ static enum ctl_exit ask_servers(struct ctl *c, json_t *file)
 		return CTL_FAILED;
 	blocks.rows = json_array();
 	which = json_pack("{s:I}", "ino", (json_int_t)blocks.ino);
-	add_holder(c, file, json_object_get(status, "servers"), which);
-	ctl_ask_all(c, json_object_get(status, "servers"), "core", "file", which, add_blocks, &blocks);
+	add_holder(c, file, status, which);
+	ctl_ask_all(c, &status->servers, SERVER_CORE, "file", which, add_blocks, &blocks);
 	json_object_set_new(file, "blocks", blocks.rows);
 	json_decref(which);
-	json_decref(status);
+	status_free(status);
 	return CTL_OK;
 }
 

@@ -83,13 +83,14 @@ static void say_formatted(const char *file, const char *name)
 /* --- a hint server that is formatted again --- */
 
 /* The end of a [hint] section. Its site may be younger than the configuration, and then gets a section too. */
-static char *site_lines(const struct config *c, const json_t *status, server_id_t hint)
+static char *site_lines(const struct config *c, const struct cluster_status *status, server_id_t hint)
 {
-	const char *name = ctl_text(ctl_entry(json_object_get(status, "votes"), hint), "site");
+	const struct status_vote *vote = status_find_vote(status, hint);
+	const char *name = vote ? vote->site : "";
 	const json_t *site;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "sites"), i, site) {
+	json_array_foreach(status_section(status, "sites"), i, site) {
 		const uint64_t id = ctl_number(site, "id");
 
 		if (!ctl_is(site, "name", name))
@@ -102,7 +103,8 @@ static char *site_lines(const struct config *c, const json_t *status, server_id_
 	return mem_printf("%s", "");
 }
 
-char *ctl_voter_sections(const struct config *c, const json_t *status, server_id_t id, const char *addr)
+char *ctl_voter_sections(const struct config *c, const struct cluster_status *status, server_id_t id,
+                         const char *addr)
 {
 	char *site = site_lines(c, status, id);
 	char *lines = mem_printf("\n[hint %" PRIu32 "]\naddress = %s\nvote = yes\n%s", id, addr, site);
@@ -132,9 +134,8 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 {
 	static struct config server;
 	char file[CONFIG_PATH_MAX], why[512], *text;
-	json_t *status = ctl_get_status(c), *v;
+	struct cluster_status *status = ctl_get_status(c);
 	bool good;
-	size_t i;
 
 	if (!status) {
 		(void)setup_fail("%s is not formatted, since it would become a cluster of its own: start the "
@@ -146,13 +147,13 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 	snprintf(why, sizeof(why), "it cannot be read");
 	text = files_read(file);
 	good = text && config_parse(&server, text, name, file, why, sizeof(why)) == 0;
-	json_array_foreach(json_object_get(status, "votes"), i, v) {
-		const server_id_t id = (server_id_t)ctl_number(v, "id");
+	FOR_EACH_IN(v, &status->votes) {
+		const server_id_t id = v->id;
 		char *before = text, *lines;
 
-		if (!good || !json_is_true(json_object_get(v, "vote")) || has_section(&server, id))
+		if (!good || !v->vote || has_section(&server, id))
 			continue;
-		lines = ctl_voter_sections(&server, status, id, ctl_text(v, "addr"));
+		lines = ctl_voter_sections(&server, status, id, v->addr);
 		text = mem_printf("%s%s", before, lines);
 		good = config_parse(&server, text, name, file, why, sizeof(why)) == 0;
 		mem_free(lines);
@@ -168,7 +169,7 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 	if (good)
 		printf("%s now names the cluster's other voters\n", file);
 	mem_free(text);
-	json_decref(status);
+	status_free(status);
 	return good ? CTL_OK : CTL_FAILED;
 }
 

@@ -5,66 +5,43 @@
 
 #include "common/base/mem.h"
 
-static bool is_kind(const json_t *server, const char *kind)
+static bool is_among(const struct server_list *servers, uint64_t id)
 {
-	return strcmp(ctl_text(server, "kind"), kind) == 0;
-}
-
-static bool has_data(const json_t *server)
-{
-	return is_kind(server, "core") && strcmp(ctl_text(server, "state"), "drained") != 0;
-}
-
-static bool is_among(const json_t *servers, uint64_t id)
-{
-	json_t *s;
-	size_t i;
-
-	json_array_foreach(servers, i, s)
-		if (ctl_number(s, "id") == id)
-			return true;
-	return false;
+	return servers_find(servers, id) != NULL;
 }
 
 /* The first problem of that kind that does not end with the stop of these servers; NULL: there is none. */
-static const char *other_problem(const json_t *status, const char *about, const json_t *stopped)
+static const char *other_problem(const struct cluster_status *status, enum problem_about about,
+                                 const struct server_list *stopped)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strcmp(ctl_text(p, "about"), about) == 0 && !is_among(stopped, ctl_number(p, "server")))
-			return ctl_text(p, "text");
+	FOR_EACH_IN(p, &status->problems)
+		if (p->about == about && !is_among(stopped, p->server))
+			return p->text;
 	return NULL;
 }
 
 /* --- votes --- */
 
-static bool vote_counts(const json_t *status, uint64_t id)
+static bool vote_counts(const struct cluster_status *status, uint64_t id)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strcmp(ctl_text(p, "about"), "votes") == 0 && ctl_number(p, "server") == id)
+	FOR_EACH_IN(p, &status->problems)
+		if (p->about == ABOUT_VOTES && p->server == id)
 			return false;
 	return true;
 }
 
-static bool hints_may_stop(const json_t *status, const json_t *stopped, char **why)
+static bool hints_may_stop(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
-	const char *other = other_problem(status, "votes", stopped);
+	const char *other = other_problem(status, ABOUT_VOTES, stopped);
 	unsigned votes = 0, own = 0, left = 0;
 	bool unavoidable;
-	json_t *v;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "votes"), i, v) {
-		if (!json_is_true(json_object_get(v, "vote")))
+	FOR_EACH_IN(v, &status->votes) {
+		if (!v->vote)
 			continue;
 		votes++;
-		own += is_among(stopped, ctl_number(v, "id"));
-		left += !is_among(stopped, ctl_number(v, "id")) && vote_counts(status, ctl_number(v, "id"));
+		own += is_among(stopped, v->id);
+		left += !is_among(stopped, v->id) && vote_counts(status, v->id);
 	}
 	unavoidable = own == 1 && left == votes - 1;
 	if (!own)
@@ -84,85 +61,87 @@ static bool hints_may_stop(const json_t *status, const json_t *stopped, char **w
 
 /* --- data --- */
 
-/* How many values that key has among the core servers that have data. Without a value each counts. */
-static unsigned count(const json_t *servers, const char *key)
-{
-	json_t *values = json_object(), *s;
-	unsigned n = 0;
-	size_t i;
+enum spread { BY_SITE, BY_MACHINE, BY_DISK };
 
-	json_array_foreach(servers, i, s) {
-		if (has_data(s) && *ctl_text(s, key))
-			json_object_set_new(values, ctl_text(s, key), json_true());
+/* How many such places there are among the core servers that have data. Without a name each counts. */
+static unsigned count(const struct server_list *servers, enum spread by)
+{
+	json_t *names = json_object();
+	unsigned n = 0;
+
+	FOR_EACH_IN(s, servers) {
+		const char *name = by == BY_SITE ? s->site : by == BY_MACHINE ? s->machine : s->addr;
+
+		if (server_has_data(s) && *name)
+			json_object_set_new(names, name, json_true());
 		else
-			n += has_data(s);
+			n += server_has_data(s);
 	}
-	n += (unsigned)json_object_size(values);
-	json_decref(values);
+	n += (unsigned)json_object_size(names);
+	json_decref(names);
 	return n;
 }
 
 /* Copies are spread over sites, or else over machines, or else over disks. NULL: these are in one. */
-static const char *several_places(const json_t *status, const json_t *stopped)
+static const char *several_places(const struct cluster_status *status, const struct server_list *stopped)
 {
-	const json_t *all = json_object_get(status, "servers");
+	const struct server_list *all = &status->servers;
 
-	if (count(all, "site") > 1)
-		return count(stopped, "site") > 1 ? "site" : NULL;
-	if (ctl_number(json_object_get(status, "safety"), "machines") > 1)
-		return count(stopped, "machine") > 1 ? "machine" : NULL;
-	return count(stopped, "addr") > 1 && count(stopped, "addr") < count(all, "addr") ? "disk" : NULL;
+	if (count(all, BY_SITE) > 1)
+		return count(stopped, BY_SITE) > 1 ? "site" : NULL;
+	if (status->machines > 1)
+		return count(stopped, BY_MACHINE) > 1 ? "machine" : NULL;
+	return count(stopped, BY_DISK) > 1 && count(stopped, BY_DISK) < count(all, BY_DISK) ? "disk" : NULL;
 }
 
-static bool has_problem(const json_t *status, const json_t *server, const char *code)
+static bool has_problem(const struct cluster_status *status, const struct status_server *server,
+                        enum problem_code code)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (ctl_number(p, "server") == ctl_number(server, "id") && ctl_is(p, "code", code))
+	FOR_EACH_IN(p, &status->problems)
+		if (p->server == server->id && p->code == code)
 			return true;
 	return false;
 }
 
 /* A disk whose writes wait for room still serves reads. */
-static bool is_out_of_service(const json_t *status, const json_t *server)
+static bool is_out_of_service(const struct cluster_status *status, const struct status_server *server)
 {
-	return has_problem(status, server, "core-down") || has_problem(status, server, "core-down-draining") ||
-	       has_problem(status, server, "disk-replaced") ||
-	       has_problem(status, server, "disk-blank") ||
-	       (has_problem(status, server, "disk-hangs") && !has_problem(status, server, "core-full") &&
-	        !has_problem(status, server, "disk-starved"));
+	return has_problem(status, server, PROBLEM_CORE_DOWN) ||
+	       has_problem(status, server, PROBLEM_CORE_DOWN_DRAINING) ||
+	       has_problem(status, server, PROBLEM_DISK_REPLACED) ||
+	       has_problem(status, server, PROBLEM_DISK_BLANK) ||
+	       (has_problem(status, server, PROBLEM_DISK_HANGS) &&
+	        !has_problem(status, server, PROBLEM_CORE_FULL) &&
+	        !has_problem(status, server, PROBLEM_DISK_STARVED));
 }
 
 /* Writers go on without a dead disk, so replicas are stale until it is replaced: waiting does not help. */
-static bool only_misses_writes(const json_t *status, const json_t *stopped)
+static bool only_misses_writes(const struct cluster_status *status, const struct server_list *stopped)
 {
-	json_t *o;
-	size_t i;
-
-	json_array_foreach(stopped, i, o)
-		if (has_data(o) && !is_out_of_service(status, o))
+	FOR_EACH_IN(s, stopped)
+		if (server_has_data(s) && !is_out_of_service(status, s))
 			return false;
-	json_array_foreach(json_object_get(status, "problems"), i, o)
-		if ((ctl_is(o, "about", "data") || ctl_is(o, "code", "disk-hangs")) &&
-		    !is_among(stopped, ctl_number(o, "server")) && !ctl_is(o, "code", "blocks-stale") &&
-		    !ctl_is(o, "code", "files-stale"))
+	FOR_EACH_IN(o, &status->problems)
+		if ((o->about == ABOUT_DATA || o->code == PROBLEM_DISK_HANGS) &&
+		    !is_among(stopped, o->server) && o->code != PROBLEM_BLOCKS_STALE &&
+		    o->code != PROBLEM_FILES_STALE)
 			return false;
 	return true;
 }
 
 /* mem_free() it. */
-static char *what_waits(const json_t *status, const json_t *stopped, const char *site)
+static char *what_waits(const struct cluster_status *status, const struct server_list *stopped,
+                        const char *site)
 {
-	const json_t *all = json_object_get(status, "servers"), *safety = json_object_get(status, "safety");
+	const struct server_list *all = &status->servers;
+	const json_t *safety = status_section(status, "safety");
 	const char *narrow = ctl_text(json_object_get(safety, "narrow_projects"), site);
-	const char *here = json_array_size(stopped) == 1 ? "this server" : "it";
-	const unsigned sites = count(all, "site");
+	const char *here = stopped->n == 1 ? "this server" : "it";
+	const unsigned sites = count(all, BY_SITE);
 
-	if (ctl_number(safety, "copies") == 1)
+	if (status->copies == 1)
 		return mem_printf("it has the only copy: all reads and writes wait until it is back");
-	if (count(stopped, "addr") == count(all, "addr"))
+	if (count(stopped, BY_DISK) == count(all, BY_DISK))
 		return mem_printf("it has all copies: all reads and writes wait until it is back");
 	if (narrow[0])
 		return mem_printf("project %s has fewer sites than the cluster: its programs may wait "
@@ -172,29 +151,28 @@ static char *what_waits(const json_t *status, const json_t *stopped, const char 
 		return mem_printf("the other site goes on alone where it has to: writes made until %s "
 		                  "is back would be lost with that site",
 		                  here);
-	if (sites == 1 && (ctl_number(safety, "copies") == 2 || ctl_number(safety, "machines") == 2))
+	if (sites == 1 && (status->copies == 2 || status->machines == 2))
 		return mem_printf("every block has another replica, but fsync may wait until it is back");
 	if (sites == 2)
 		return mem_printf("with two sites a flush needs both: for files whose only replica in %s is "
 		                  "on %s, fsync waits until it is back",
 		                  site, here);
-	if (ctl_number(json_object_get(status, "files"), "crowded") > 0)
+	if (status->files_crowded > 0)
 		return mem_printf("files from before the third site have only two sites: for those whose only "
 		                  "replica in %s is on %s, fsync waits until it is back",
 		                  site, here);
 	return mem_printf("every block has two other replicas that are up to date");
 }
 
-static bool cores_may_stop(const json_t *status, const json_t *stopped, char **why)
+static bool cores_may_stop(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
-	const char *other = other_problem(status, "data", stopped), *place = several_places(status, stopped);
+	const char *other = other_problem(status, ABOUT_DATA, stopped),
+		   *place = several_places(status, stopped);
 	const bool dead = other && only_misses_writes(status, stopped);
 	const char *site = NULL;
-	json_t *s;
-	size_t i;
 
-	json_array_foreach(stopped, i, s)
-		site = has_data(s) ? ctl_text(s, "site") : site;
+	FOR_EACH_IN(s, stopped)
+		site = server_has_data(s) ? s->site : site;
 	if (!site)
 		*why = mem_printf("it is drained");
 	else if (place)
@@ -212,18 +190,19 @@ static bool cores_may_stop(const json_t *status, const json_t *stopped, char **w
 
 /* --- intent logs --- */
 
-static bool is_left(const json_t *status, const json_t *stopped, uint64_t id)
+static bool is_left(const struct cluster_status *status, const struct server_list *stopped, uint64_t id)
 {
-	return !is_among(stopped, id) && ctl_server_runs(problem_server(status, id));
+	return !is_among(stopped, id) && server_runs(status_find(status, id));
 }
 
-uint64_t ctl_logs_only_on(const json_t *status, const json_t *stopped, const char *key)
+uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *stopped,
+                          const char *key)
 {
 	const json_t *home, *id;
 	uint64_t n = 0;
 	size_t i, k;
 
-	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home) {
+	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home) {
 		bool here = false, elsewhere = false;
 
 		json_array_foreach(json_object_get(home, "servers"), k, id) {
@@ -235,7 +214,8 @@ uint64_t ctl_logs_only_on(const json_t *status, const json_t *stopped, const cha
 	return n;
 }
 
-static bool is_needed_for_logs(const json_t *status, const json_t *stopped, char **why)
+static bool is_needed_for_logs(const struct cluster_status *status, const struct server_list *stopped,
+                               char **why)
 {
 	const uint64_t n = ctl_logs_only_on(status, stopped, "unrecovered");
 
@@ -248,7 +228,7 @@ static bool is_needed_for_logs(const json_t *status, const json_t *stopped, char
 }
 
 /* A writer that lives has these commits too, and sends them on. */
-static void add_logs_in_use(const json_t *status, const json_t *stopped, char **why)
+static void add_logs_in_use(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
 	const uint64_t n = ctl_logs_only_on(status, stopped, "in_use");
 	char *before = *why;
@@ -262,32 +242,30 @@ static void add_logs_in_use(const json_t *status, const json_t *stopped, char **
 
 /* --- the whole --- */
 
-static bool is_needed_alone(const json_t *status, const json_t *server, char **why)
+static bool is_needed_alone(const struct cluster_status *status, const struct status_server *server, char **why)
 {
-	const char *site = ctl_text(server, "site");
-	const uint64_t alone = ctl_number(json_object_get(json_object_get(status, "safety"), "alone"), site);
+	const char *site = server->site;
+	const uint64_t alone = ctl_number(json_object_get(status_section(status, "safety"), "alone"), site);
 
-	if (alone == 0 || strcmp(ctl_text(server, "state"), "drained") == 0)
+	if (alone == 0 || server->state == SERVER_DRAINED)
 		return false;
 	*why = mem_printf("%" PRIu64 " %s on %s alone", alone, alone == 1 ? "file depends" : "files depend",
 	                  site);
 	return true;
 }
 
-bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why)
+bool ctl_may_stop_all(const struct cluster_status *status, const struct server_list *servers, char **why)
 {
 	char *of_votes = NULL, *of_data = NULL;
 	bool hints = false, cores = false, votes_ok, data_ok;
-	json_t *s;
-	size_t i;
 
 	if (is_needed_for_logs(status, servers, why))
 		return false;
-	json_array_foreach(servers, i, s) {
+	FOR_EACH_IN(s, servers) {
 		if (is_needed_alone(status, s, why))
 			return false;
-		hints |= is_kind(s, "hint");
-		cores |= is_kind(s, "core");
+		hints |= s->kind == SERVER_HINT;
+		cores |= s->kind == SERVER_CORE;
 	}
 	votes_ok = !hints || hints_may_stop(status, servers, &of_votes);
 	data_ok = !cores || cores_may_stop(status, servers, &of_data);
@@ -304,13 +282,13 @@ bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why)
 	return votes_ok && data_ok;
 }
 
-bool ctl_may_stop(const json_t *status, const json_t *server, char **why)
+bool ctl_may_stop(const struct cluster_status *status, const struct status_server *server, char **why)
 {
-	json_t *one = json_pack("[O]", server);
-	const bool ok = ctl_may_stop_all(status, one, why);
+	struct server_list one = status_only(status, server->id);
+	const bool ok = ctl_may_stop_all(status, &one, why);
 
-	json_decref(one);
-	if (ok && is_kind(server, "access")) {
+	mem_free(one.at);
+	if (ok && server->kind == SERVER_ACCESS) {
 		mem_free(*why);
 		*why = mem_printf("no other server depends on it, but programs on its mount lose their open "
 		                  "files, and its NFS clients wait: move virtual machines away first");

@@ -13,8 +13,10 @@ static const struct command_option option_idle = {.name = "idle"};
 
 struct question {
 	struct ctl *c;
-	json_t *status, *machines;
-	json_t *servers; /* to be stopped */
+	struct cluster_status *status;
+	json_t *certs; /* NULL until a name is given */
+	struct machine_list machines;
+	struct server_list servers; /* to be stopped */
 	char *what;      /* in words */
 	json_t *in_use;  /* [{"server", "path", "ino", "writing"}] */
 	json_t *unknown; /* access servers that do not tell their files: they may only be partitioned */
@@ -24,19 +26,11 @@ struct question {
 
 /* --- which servers --- */
 
-static void add_servers(struct question *q, const json_t *servers)
+static void add_servers(struct question *q, const struct server_list *servers)
 {
-	json_t *server, *known;
-	size_t i, k;
-
-	json_array_foreach(servers, i, server) {
-		bool twice = false;
-
-		json_array_foreach(q->servers, k, known)
-			twice |= known == server;
-		if (!twice)
-			json_array_append(q->servers, server);
-	}
+	FOR_EACH_IN(server, servers)
+		if (!servers_find(&q->servers, server->id))
+			LIST_ADD(&q->servers, server);
 }
 
 static void add_words(struct question *q, const char *kind, const char *name)
@@ -47,42 +41,41 @@ static void add_words(struct question *q, const char *kind, const char *name)
 	mem_free(before);
 }
 
-/* The servers of that site, or the one with that id. */
-static json_t *servers_with(const json_t *status, const char *site, server_id_t id)
+static struct server_list servers_of_site(const struct cluster_status *status, const char *site)
 {
-	json_t *found = json_array(), *server;
-	size_t i;
+	struct server_list found = {0};
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (site ? ctl_is(server, "site", site) : ctl_number(server, "id") == id)
-			json_array_append(found, server);
+	FOR_EACH_IN(server, &status->servers)
+		if (strcmp(server->site, site) == 0)
+			LIST_ADD(&found, server);
 	return found;
 }
 
-static json_t *servers_of_machines(const struct question *q, const char *name)
+static struct server_list servers_of_machines(const struct question *q, const char *name)
 {
-	json_t *machines = machines_called(q->machines, name), *found = json_array(), *machine;
-	size_t i;
+	struct machine_list machines = machines_called(&q->machines, name);
+	struct server_list found = {0};
 
-	json_array_foreach(machines, i, machine)
-		json_array_extend(found, json_object_get(machine, "servers"));
-	json_decref(machines);
+	FOR_EACH_IN(machine, &machines)
+		FOR_EACH_IN(server, &machine->servers)
+			LIST_ADD(&found, server);
+	mem_free(machines.at);
 	return found;
 }
 
 static enum ctl_exit take_id(struct question *q, server_id_t id)
 {
-	json_t *found = servers_with(q->status, NULL, id);
-	const bool known = json_array_size(found) > 0;
-	char *words = machine_list_servers(found);
+	struct server_list found = status_only(q->status, id);
+	const bool known = found.n > 0;
+	char *words = machine_list_servers(&found);
 
-	add_servers(q, found);
+	add_servers(q, &found);
 	add_words(q, "", words);
 	if (!known)
 		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
 		        id);
 	mem_free(words);
-	json_decref(found);
+	mem_free(found.at);
 	return known ? CTL_OK : CTL_FAILED;
 }
 
@@ -90,13 +83,14 @@ static enum ctl_exit take_id(struct question *q, server_id_t id)
 static enum ctl_exit take_name(struct question *q, const char *text, unsigned kinds)
 {
 	const char *name = q->c->json ? text : ctl_shown(text);
-	json_t *machine = kinds & MACHINES ? servers_of_machines(q, name) : NULL;
-	json_t *site = kinds & SITES ? servers_with(q->status, name, 0) : NULL;
-	const size_t in_machine = json_array_size(machine), in_site = json_array_size(site);
+	const struct server_list none = {0};
+	const struct server_list machine = kinds & MACHINES ? servers_of_machines(q, name) : none;
+	const struct server_list site = kinds & SITES ? servers_of_site(q->status, name) : none;
+	const size_t in_machine = machine.n, in_site = site.n;
 	enum ctl_exit code = CTL_OK;
 
-	add_servers(q, machine);
-	add_servers(q, site);
+	add_servers(q, &machine);
+	add_servers(q, &site);
 	add_words(q, in_machine ? "machine " : "site ", name);
 	name = ctl_shown(text);
 	if (!in_machine && !in_site) {
@@ -112,8 +106,8 @@ static enum ctl_exit take_name(struct question *q, const char *text, unsigned ki
 		        name, name, name);
 		code = CTL_USAGE;
 	}
-	json_decref(machine);
-	json_decref(site);
+	mem_free(machine.at);
+	mem_free(site.at);
 	return code;
 }
 
@@ -123,13 +117,11 @@ static enum ctl_exit take_arguments(struct question *q, unsigned kinds)
 
 	for (char **text = q->c->arguments; *text && code == CTL_OK; text++) {
 		const server_id_t id = kinds & SERVERS ? machine_parse_id(*text) : 0;
-		json_t *certs;
 
-		if (!id && !q->machines) {
-			if (!(certs = ctl_get_certs(q->c)))
+		if (!id && !q->certs) {
+			if (!(q->certs = ctl_get_certs(q->c)))
 				return CTL_FAILED;
-			q->machines = machines_of(q->status, json_object_get(certs, "certs"));
-			json_decref(certs);
+			q->machines = machines_of(q->status, json_object_get(q->certs, "certs"));
 		}
 		code = id ? take_id(q, id) : take_name(q, *text, kinds);
 	}
@@ -149,7 +141,7 @@ static void complete_path(struct ctl *c, json_t *file)
 	json_decref(args);
 }
 
-static void take_files(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void take_files(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
 	struct question *q = ctx;
 	json_t *file;
@@ -157,12 +149,12 @@ static void take_files(struct ctl *c, const json_t *server, json_t *answer, void
 
 	q->asked = true;
 	if (!answer)
-		json_array_append(q->unknown, json_object_get(server, "id"));
+		json_array_append_new(q->unknown, json_integer(server->id));
 	q->open += ctl_number(answer, "open");
 	q->nfs_connections += ctl_number(answer, "nfs_connections");
 	json_array_foreach(json_object_get(answer, "files"), i, file) {
 		complete_path(c, file);
-		json_object_set(file, "server", json_object_get(server, "id"));
+		json_object_set_new(file, "server", json_integer(server->id));
 		json_array_append(q->in_use, file);
 	}
 }
@@ -209,11 +201,11 @@ static char *with_programs(const struct question *q, const char *reason, bool ok
 
 static void print_details(const struct question *q)
 {
-	char *servers = machine_list_servers(q->servers);
+	char *servers = machine_list_servers(&q->servers);
 	const json_t *file, *id;
 	size_t i;
 
-	if (q->machines)
+	if (q->certs)
 		printf("servers: %s\n", servers);
 	json_array_foreach(q->in_use, i, file) {
 		if (*ctl_text(file, "path"))
@@ -223,28 +215,27 @@ static void print_details(const struct question *q)
 		printf(", open for %s on access server %" PRIu64 "%s\n",
 		       json_is_true(json_object_get(file, "writing")) ? "writing" : "reading",
 		       ctl_number(file, "server"),
-		       ctl_place(problem_server(q->status, ctl_number(file, "server"))));
+		       ctl_server_place(status_lookup(q->status, ctl_number(file, "server"))));
 	}
 	if (q->open > i)
 		printf("in use:  %" PRIu64 " more\n", q->open - i);
 	json_array_foreach(q->unknown, i, id)
 		printf("unknown: the files of access server %" JSON_INTEGER_FORMAT "%s\n",
 		       json_integer_value(id),
-		       ctl_place(problem_server(q->status, (uint64_t)json_integer_value(id))));
+		       ctl_server_place(status_lookup(q->status, (uint64_t)json_integer_value(id))));
 	mem_free(servers);
 }
 
 static enum ctl_exit print_json(const struct question *q, bool ok, const char *why)
 {
-	json_t *ids = json_array(), *server, *o;
+	json_t *ids = json_array(), *o;
 	enum ctl_exit code;
-	size_t i;
 
-	json_array_foreach(q->servers, i, server)
-		json_array_append(ids, json_object_get(server, "id"));
-	o = json_pack("{s:O*, s:b, s:s, s:o, s:O, s:I, s:O}", "server", i == 1 ? json_array_get(ids, 0) : NULL,
-	              "ok", ok, "why", why, "servers", ids, "in_use", q->in_use, "open_files",
-	              (json_int_t)q->open, "unknown", q->unknown);
+	FOR_EACH_IN(server, &q->servers)
+		json_array_append_new(ids, json_integer(server->id));
+	o = json_pack("{s:O*, s:b, s:s, s:o, s:O, s:I, s:O}", "server",
+	              q->servers.n == 1 ? json_array_get(ids, 0) : NULL, "ok", ok, "why", why, "servers", ids,
+	              "in_use", q->in_use, "open_files", (json_int_t)q->open, "unknown", q->unknown);
 	code = ctl_print_json(o);
 	json_decref(o);
 	return code;
@@ -253,11 +244,11 @@ static enum ctl_exit print_json(const struct question *q, bool ok, const char *w
 static enum ctl_exit answer(struct question *q)
 {
 	char *reason, *why;
-	const bool spare = ctl_may_stop_all(q->status, q->servers, &reason);
+	const bool spare = ctl_may_stop_all(q->status, &q->servers, &reason);
 	enum ctl_exit code = CTL_OK;
 	bool ok;
 
-	ctl_ask_all(q->c, q->servers, "access", "open-files", NULL, take_files, q);
+	ctl_ask_all(q->c, &q->servers, SERVER_ACCESS, "open-files", NULL, take_files, q);
 	ok = spare && (is_idle(q) || !ctl_has(q->c, &option_idle));
 	why = spare ? with_programs(q, reason, ok) : mem_printf("%s", reason);
 	if (q->c->json) {
@@ -280,7 +271,6 @@ static enum ctl_exit ok_to_stop(struct ctl *c, unsigned kinds)
 	if (!q.status)
 		return CTL_FAILED;
 	ctl_complete_problems(c, q.status);
-	q.servers = json_array();
 	q.in_use = json_array();
 	q.unknown = json_array();
 	code = take_arguments(&q, kinds);
@@ -289,9 +279,10 @@ static enum ctl_exit ok_to_stop(struct ctl *c, unsigned kinds)
 	mem_free(q.what);
 	json_decref(q.unknown);
 	json_decref(q.in_use);
-	json_decref(q.servers);
-	json_decref(q.machines);
-	json_decref(q.status);
+	mem_free(q.servers.at);
+	machines_free(&q.machines);
+	json_decref(q.certs);
+	status_free(q.status);
 	return code;
 }
 

@@ -5,4 +5,4 @@
 
 void project_print(const json_t *project);
 void project_print_list(const json_t *projects);
-void project_print_status(const json_t *status); /* that of a member */
+void project_print_status(const struct cluster_status *status); /* that of a member */

@@ -131,16 +131,13 @@ void project_print_list(const json_t *projects)
 		table_print(columns, projects);
 }
 
-void project_print_status(const json_t *status)
+void project_print_status(const struct cluster_status *status)
 {
-	const json_t *one;
-	size_t i;
-
-	printf("health:   %s\n", ctl_text(status, "health"));
-	json_array_foreach(json_object_get(status, "problems"), i, one)
-		printf("problem:  %s: %s\n", ctl_text(one, "text"), ctl_text(one, "remedy"));
-	json_array_foreach(json_object_get(status, "warnings"), i, one)
-		printf("warning:  %s\n", json_string_value(one));
+	printf("health:   %s\n", status->health);
+	FOR_EACH_IN(one, &status->problems)
+		printf("problem:  %s: %s\n", one->text, one->remedy);
+	FOR_EACH_IN(one, &status->warnings)
+		printf("warning:  %s\n", one);
 	durability_print_status(status);
-	project_print(json_object_get(status, "project"));
+	project_print(status_section(status, "project"));
 }

@@ -81,18 +81,18 @@ void ctl_print_moves(const json_t *moves, bool always)
 
 static enum ctl_exit ctl_rebalance_status(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
+	struct cluster_status *status = ctl_get_status(c);
 	const json_t *moves;
 	enum ctl_exit code = CTL_OK;
 
 	if (!status)
 		return CTL_FAILED;
-	moves = json_object_get(status, "moves");
+	moves = status_section(status, "moves");
 	if (c->json)
 		code = ctl_print_json(moves);
 	else
 		ctl_print_moves(moves, true);
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 

@@ -81,14 +81,14 @@ static uint64_t first_lost(const json_t *file, const json_t *bad, unsigned repli
 static void add_lost_pages(struct ctl *c, json_t *file)
 {
 	const unsigned whole = whole_replicas(file);
-	json_t *status = whole > 0 ? ctl_get_status(c) : NULL;
+	struct cluster_status *status = whole > 0 ? ctl_get_status(c) : NULL;
 	uint64_t first = UINT64_MAX;
 
 	if (status) {
 		ctl_add_bad_pages(c, status, ctl_number(file, "ino"));
-		first = first_lost(file, json_object_get(status, "bad_pages"), whole);
+		first = first_lost(file, status_section(status, "bad_pages"), whole);
 	}
-	json_decref(status);
+	status_free(status);
 	if (first == UINT64_MAX)
 		return;
 	json_object_set_new(file, "lost_page_at", json_integer((json_int_t)first));

@@ -8,31 +8,30 @@ struct scrub_start {
 	bool failed;
 };
 
-static void add_start(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void add_start(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
 	struct scrub_start *s = ctx;
 
 	s->failed = s->failed || !answer;
-	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b}", "server",
-	                                         (json_int_t)ctl_number(server, "id"), "site",
-	                                         ctl_text(server, "site"), "started", answer != NULL));
+	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b}", "server", (json_int_t)server->id, "site",
+	                                         server->site, "started", answer != NULL));
 	if (!c->json)
-		printf("core server %" PRIu64 " (%s): %s\n", ctl_number(server, "id"),
-		       ctl_text(server, "site"), answer ? "scrub started" : "no answer");
+		printf("core server %" PRIu32 " (%s): %s\n", server->id, server->site,
+		       answer ? "scrub started" : "no answer");
 }
 
 static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
+	struct cluster_status *status = ctl_get_status(c);
 	struct scrub_start s = {json_array(), false};
 	enum ctl_exit code = status ? CTL_OK : CTL_FAILED;
 
 	if (status)
-		ctl_ask_all(c, json_object_get(status, "servers"), "core", "scrub", NULL, add_start, &s);
+		ctl_ask_all(c, &status->servers, SERVER_CORE, "scrub", NULL, add_start, &s);
 	if (status && c->json)
 		code = ctl_print_json(s.rows);
 	json_decref(s.rows);
-	json_decref(status);
+	status_free(status);
 	return code == CTL_OK && s.failed ? CTL_DEGRADED : code;
 }
 
@@ -41,14 +40,14 @@ struct scrub_report {
 	bool attention;
 };
 
-static void add_report(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void add_report(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
 	struct scrub_report *r = ctx;
 	json_t *row = answer ? json_deep_copy(answer) : json_object();
 
 	(void)c;
-	json_object_set_new(row, "server", json_integer((json_int_t)ctl_number(server, "id")));
-	json_object_set_new(row, "site", json_string(ctl_text(server, "site")));
+	json_object_set_new(row, "server", json_integer((json_int_t)server->id));
+	json_object_set_new(row, "site", json_string(server->site));
 	json_object_set_new(row, "answered", json_boolean(answer != NULL));
 	json_array_append_new(r->rows, row);
 	r->attention = r->attention || !answer || ctl_number(answer, "bad_pages_now") > 0;
@@ -74,19 +73,18 @@ static const struct column columns[] = {
 
 static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
+	struct cluster_status *status = ctl_get_status(c);
 	struct scrub_report r = {json_array(), false};
 	enum ctl_exit code = status ? CTL_OK : CTL_FAILED;
 
 	if (status)
-		ctl_ask_all(c, json_object_get(status, "servers"), "core", "scrub-report", NULL, add_report,
-		            &r);
+		ctl_ask_all(c, &status->servers, SERVER_CORE, "scrub-report", NULL, add_report, &r);
 	if (status && c->json)
 		code = ctl_print_json(r.rows);
 	else if (status)
 		table_print(columns, r.rows);
 	json_decref(r.rows);
-	json_decref(status);
+	status_free(status);
 	return code == CTL_OK && r.attention ? CTL_DEGRADED : code;
 }
 

@@ -12,20 +12,16 @@
 /* The address of server `id` from the leader, malloc'ed; NULL, with a message, if there is none. */
 static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 {
-	json_t *status = ctl_get_status(c), *s;
-	char *addr = NULL;
-	size_t i;
+	struct cluster_status *status = ctl_get_status(c);
+	const struct status_server *s = status_find(status, id);
+	char *addr = s ? strdup(s->addr) : NULL;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		if (addr || ctl_number(s, "id") != id)
-			continue;
-		addr = strdup(ctl_text(s, "addr"));
-		*relay = strcmp(ctl_text(s, "kind"), "access") == 0 && ctl_server_runs(s);
-	}
-	json_decref(status);
+	if (s)
+		*relay = s->kind == SERVER_ACCESS && server_runs(s);
 	if (status && !addr)
 		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
 		        id);
+	status_free(status);
 	return addr;
 }
 

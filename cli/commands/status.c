@@ -6,33 +6,28 @@
 #include "cli/commands/drill.h"
 #include "cli/commands/durability.h"
 
+#include "common/server/admin.h"
+
 #include <stdio.h>
 
 #define BAD_PAGES_SHOWN 20
 
-static void print_votes(const json_t *status)
+static void print_votes(const struct cluster_status *status)
 {
-	json_t *v;
-	size_t i;
-
 	printf("votes:   ");
-	json_array_foreach(json_object_get(status, "votes"), i, v)
-		printf(" %" PRIu64 " (%s%s%s%s%s)", ctl_number(v, "id"), ctl_text(v, "site"),
-		       json_is_true(json_object_get(v, "vote")) ? "" : ", no vote",
-		       json_is_true(json_object_get(v, "heard")) ? "" : ", not heard",
-		       json_is_true(json_object_get(v, "new")) ? ", new" : "",
-		       json_is_true(json_object_get(v, "lags")) ? ", lags" : "");
-	printf("; %" PRIu64 " more may fail\n", ctl_number(status, "margin"));
+	FOR_EACH_IN(v, &status->votes)
+		printf(" %" PRIu32 " (%s%s%s%s%s)", v->id, v->site, v->vote ? "" : ", no vote",
+		       v->heard ? "" : ", not heard", v->is_new ? ", new" : "", v->lags ? ", lags" : "");
+	printf("; %" PRIu64 " more may fail\n", status->margin);
 }
 
 /* Changes that a voter may lack without a word. */
 #define BEHIND_MAX 2048
 
-static void print_copy(const json_t *vote, uint64_t commit)
+static void print_copy(const struct status_vote *v, uint64_t commit)
 {
-	const json_t *copy = json_object_get(vote, "copy");
-	uint64_t id = ctl_number(vote, "id"), log = ctl_number(vote, "log");
-	uint64_t done = ctl_number(copy, "done"), total = ctl_number(copy, "total");
+	const bool copy = v->has.copy_total;
+	const uint64_t id = v->id, log = v->log, done = v->copy_done, total = v->copy_total;
 
 	if (copy && !total)
 		printf("copy:     the catalog is being copied for hint server %" PRIu64 "\n", id);
@@ -41,29 +36,8 @@ static void print_copy(const json_t *vote, uint64_t commit)
 		       done * 100 / total, ctl_size_text(total));
 	else if (copy && !log)
 		printf("copy:     hint server %" PRIu64 " has got the catalog and puts it in place\n", id);
-	else if (log && log + BEHIND_MAX < commit && json_is_true(json_object_get(vote, "heard")))
+	else if (log && log + BEHIND_MAX < commit && v->heard)
 		printf("copy:     hint server %" PRIu64 " is %" PRIu64 " changes behind\n", id, commit - log);
-}
-
-/* It is known only while the server is up. */
-static const char *cell_space(const json_t *row, const char *key)
-{
-	if (!ctl_is(row, "kind", "core"))
-		return "-";
-	return ctl_number(row, "total") > 0 ? cell_size(row, key) : "?";
-}
-
-static const char *cell_stale(const json_t *row, const char *key)
-{
-	return ctl_is(row, "kind", "access") ? cell_number(row, key) : "-";
-}
-
-/* A leader of 0.2.0 knows only the machines of core servers. */
-static const char *cell_host(const json_t *row, const char *key)
-{
-	const char *host = ctl_text(row, json_object_get(row, key) ? key : "machine");
-
-	return *host ? host : "?";
 }
 
 static const struct column server_columns[] = {
@@ -72,14 +46,42 @@ static const struct column server_columns[] = {
 	{"SITE", -14, 1, ctl_text, "site"},
 	{"ADDRESS", -22, 1, ctl_text, "addr"},
 	{"STATE", -7, 1, ctl_text, "state"},
-	{"TOTAL", 10, 1, cell_space, "total"},
-	{"FREE", 10, 1, cell_space, "free"},
-	{"STALE", 7, 2, cell_stale, "stale_blocks"},
-	{"HOST", 0, 0, cell_host, "host"},
+	{"TOTAL", 10, 1, ctl_text, "total"},
+	{"FREE", 10, 1, ctl_text, "free"},
+	{"STALE", 7, 2, ctl_text, "stale_blocks"},
+	{"HOST", 0, 0, ctl_text, "host"},
 	{0},
 };
 
-static void print_attention(const json_t *files)
+/* It is known only while the server is up. */
+static const char *space_text(const struct status_server *s, uint64_t bytes)
+{
+	if (s->kind != SERVER_CORE)
+		return "-";
+	return s->total > 0 ? ctl_size_text(bytes) : "?";
+}
+
+static void print_servers(const struct server_list *servers)
+{
+	json_t *rows = json_array();
+
+	FOR_EACH_IN(s, servers) {
+		const char *stale = s->kind == SERVER_ACCESS ? cell_printf("%" PRIu64, s->stale_blocks) : "-";
+		json_t *row = json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)s->id, "kind",
+		                        server_kind_text(s), "site", s->site, "addr", s->addr, "state",
+		                        server_state_text(s));
+
+		admin_put_text(row, "total", space_text(s, s->total));
+		admin_put_text(row, "free", space_text(s, s->free));
+		admin_put_text(row, "stale_blocks", stale);
+		admin_put_text(row, "host", *server_host(s) ? server_host(s) : "?");
+		json_array_append_new(rows, row);
+	}
+	table_print_widened(server_columns, rows, "addr");
+	json_decref(rows);
+}
+
+static void print_attention(const struct cluster_status *status, const json_t *files)
 {
 	json_t *f;
 	size_t i;
@@ -94,13 +96,13 @@ static void print_attention(const json_t *files)
 		       json_is_true(json_object_get(f, "alone")) ? " (written in one site alone)" : "",
 		       json_is_true(json_object_get(f, "lost")) ? ", two of its three disks are lost" : "");
 	}
-	if (ctl_number(files, "stale") + ctl_number(files, "unclean") > i && i > 0)
+	if (status->files_stale + status->files_unclean > i && i > 0)
 		printf("file:     and others\n");
 }
 
-static void print_bad_pages(const json_t *status)
+static void print_bad_pages(const struct cluster_status *status)
 {
-	const json_t *pages = json_object_get(status, "bad_pages");
+	const json_t *pages = status_section(status, "bad_pages");
 	json_t *b;
 	size_t i;
 
@@ -118,28 +120,27 @@ static void print_bad_pages(const json_t *status)
 		else
 			printf("block %" PRIu64, ctl_number(b, "block"));
 		printf(", page %" PRIu64 ", on core server %" PRIu64 "%s\n", ctl_number(b, "page"),
-		       ctl_number(b, "server"), ctl_place(problem_server(status, ctl_number(b, "server"))));
+		       ctl_number(b, "server"),
+		       ctl_server_place(status_lookup(status, ctl_number(b, "server"))));
 	}
 }
 
 /* Core servers of a site and their space, from the status' list. */
-static json_t *site_summary(const json_t *site, const json_t *servers)
+static json_t *site_summary(const json_t *site, const struct server_list *servers)
 {
 	json_int_t cores = 0, access = 0, hints = 0, up = 0, total = 0, free_bytes = 0;
-	json_t *s;
-	size_t i;
 
-	json_array_foreach(servers, i, s) {
-		if (strcmp(ctl_text(s, "site"), ctl_text(site, "name")) != 0)
+	FOR_EACH_IN(s, servers) {
+		if (strcmp(s->site, ctl_text(site, "name")) != 0)
 			continue;
-		bool core = strcmp(ctl_text(s, "kind"), "core") == 0;
+		bool core = s->kind == SERVER_CORE;
 
 		cores += core;
-		access += strcmp(ctl_text(s, "kind"), "access") == 0;
-		hints += strcmp(ctl_text(s, "kind"), "hint") == 0;
-		up += strcmp(ctl_text(s, "state"), "up") == 0;
-		total += core ? (json_int_t)ctl_number(s, "total") : 0;
-		free_bytes += core ? (json_int_t)ctl_number(s, "free") : 0;
+		access += s->kind == SERVER_ACCESS;
+		hints += s->kind == SERVER_HINT;
+		up += state_is_in_service(s->state);
+		total += core ? (json_int_t)s->total : 0;
+		free_bytes += core ? (json_int_t)s->free : 0;
 	}
 	return json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "id",
 	                 (json_int_t)ctl_number(site, "id"), "name", ctl_text(site, "name"),
@@ -147,13 +148,13 @@ static json_t *site_summary(const json_t *site, const json_t *servers)
 	                 "total", total, "free", free_bytes);
 }
 
-static json_t *summaries(const json_t *status)
+static json_t *summaries(const struct cluster_status *status)
 {
 	json_t *sites = json_array(), *s;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "sites"), i, s)
-		json_array_append_new(sites, site_summary(s, json_object_get(status, "servers")));
+	json_array_foreach(status_section(status, "sites"), i, s)
+		json_array_append_new(sites, site_summary(s, &status->servers));
 	return sites;
 }
 
@@ -169,9 +170,9 @@ static const struct column site_columns[] = {
 	{0},
 };
 
-static void judge_old_programs(json_t *status)
+static void judge_old_programs(struct cluster_status *status)
 {
-	const json_t *old = json_object_get(status, "old_programs");
+	const json_t *old = status_section(status, "old_programs");
 
 	if (json_array_size(old) > 0)
 		PROBLEM_ADD(status, RESTART_PENDING, .more = (unsigned)json_array_size(old) - 1,
@@ -179,19 +180,18 @@ static void judge_old_programs(json_t *status)
 }
 
 /* Each release once, with the number of its servers if there are several. */
-static void print_releases(const json_t *status)
+static void print_releases(const struct cluster_status *status)
 {
-	json_t *count = json_object(), *s, *n;
+	json_t *count = json_object(), *n;
 	unsigned known = 0;
 	const char *release;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		if (!json_object_get(s, "version"))
+	FOR_EACH_IN(s, &status->servers) {
+		if (!s->has.version)
 			continue;
-		release = ctl_release_text(s);
+		release = ctl_release_text(s->version, s->commit);
 		json_object_set_new(count, release, json_integer((json_int_t)ctl_number(count, release) + 1));
-		known = MAX(known, (unsigned)ctl_number(s, "level_known"));
+		known = MAX(known, (unsigned)s->level_known);
 	}
 	printf("release: ");
 	json_object_foreach(count, release, n)
@@ -199,9 +199,8 @@ static void print_releases(const json_t *status)
 			printf(" %s,", release);
 		else
 			printf(" %s on %" PRIu64 " servers,", release, (uint64_t)json_integer_value(n));
-	printf(" level %" PRIu64 "%s\n", ctl_number(status, "level"),
-	       known > ctl_number(status, "level") ? "; the upgrade is not finished: see distcloud upgrade"
-	                                           : "");
+	printf(" level %" PRIu64 "%s\n", status->level,
+	       known > status->level ? "; the upgrade is not finished: see distcloud upgrade" : "");
 	json_decref(count);
 }
 
@@ -214,114 +213,124 @@ static void print_snapshots(const json_t *snapshots)
 		       ctl_size_text(bytes), n, n == 1 ? "" : "s");
 }
 
-static void print_remedies(const json_t *status)
+static void print_remedies(const struct cluster_status *status)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "checks"), i, p)
-		if (problem_severity(p) >= SEVERITY_ERROR)
-			printf("to do:    %s: %s\n", ctl_text(p, "text"), ctl_text(p, "remedy"));
+	FOR_EACH_IN(p, &status->checks)
+		if (p->severity >= SEVERITY_ERROR)
+			printf("to do:    %s: %s\n", p->text, p->remedy);
 }
 
-static void print_status(const json_t *status)
+static void print_status(const struct cluster_status *status)
 {
-	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
-	json_t *w, *sites;
-	size_t i;
+	const json_t *files = status_section(status, "files");
+	json_t *sites;
 
-	printf("health:   %s\n", ctl_text(status, "health"));
+	printf("health:   %s\n", status->health);
 	print_remedies(status);
 	drill_print_status(status);
-	printf("leader:   hint server %" PRIu64 ", term %" PRIu64 ", log committed to %" PRIu64
-	       ", map %" PRIu64 ", incarnation %" PRIu64 "\n", ctl_number(status, "leader"),
-	       ctl_number(status, "term"), ctl_number(status, "commit"), ctl_number(status, "map"),
-	       ctl_number(status, "incarnation"));
+	printf("leader:   hint server %" PRIu32 ", term %" PRIu64 ", log committed to %" PRIu64 ", map %" PRIu64
+	       ", incarnation %" PRIu64 "\n",
+	       status->leader, status->term, status->commit, ctl_number(status->other, "map"),
+	       ctl_number(status->other, "incarnation"));
 	print_releases(status);
 	print_votes(status);
-	json_array_foreach(json_object_get(status, "votes"), i, w)
-		print_copy(w, ctl_number(status, "commit"));
+	FOR_EACH_IN(v, &status->votes)
+		print_copy(v, status->commit);
 	printf("files:    %" PRIu64 ", of them %" PRIu64 " with a write lease (open or not), %" PRIu64
 	       " with stale replicas, %" PRIu64 " to recover, %" PRIu64 " deleted but open\n",
-	       ctl_number(files, "total"), ctl_number(files, "held"), ctl_number(files, "stale"),
-	       ctl_number(files, "unclean"), ctl_number(files, "orphans"));
-	if (catalog)
-		printf("catalog:  %s of %s\n", ctl_size_text(ctl_number(catalog, "used")),
-		       ctl_size_text(ctl_number(catalog, "total")));
+	       status->files, ctl_number(files, "held"), status->files_stale, status->files_unclean,
+	       ctl_number(files, "orphans"));
+	if (status->has.catalog_bytes)
+		printf("catalog:  %s of %s\n", ctl_size_text(status->catalog_used),
+		       ctl_size_text(status->catalog_bytes));
 	ctl_print_backup(status);
-	if (json_object_get(status, "io"))
-		ctl_print_io(status);
-	if (json_object_get(status, "safety"))
-		printf("safety:   %s\n", ctl_text(json_object_get(status, "safety"), "text"));
+	if (status_section(status, "io"))
+		ctl_print_io(status->other);
+	if (status->has.safety)
+		printf("safety:   %s\n", status->safety);
 	durability_print_status(status);
-	print_snapshots(json_object_get(status, "snapshots"));
-	print_attention(files);
-	ctl_print_moves(json_object_get(status, "moves"), false);
+	print_snapshots(status_section(status, "snapshots"));
+	print_attention(status, files);
+	ctl_print_moves(status_section(status, "moves"), false);
 	print_bad_pages(status);
-	json_array_foreach(json_object_get(status, "warnings"), i, w)
-		printf("warning:  %s\n", json_string_value(w));
-	json_array_foreach(json_object_get(status, "notices"), i, w)
-		printf("notice:   %s\n", json_string_value(w));
+	FOR_EACH_IN(w, &status->warnings)
+		printf("warning:  %s\n", w);
+	FOR_EACH_IN(w, &status->notices)
+		printf("notice:   %s\n", w);
 	putchar('\n');
 	sites = summaries(status);
 	table_print(site_columns, sites);
 	json_decref(sites);
 	putchar('\n');
-	table_print_widened(server_columns, json_object_get(status, "servers"), "addr");
+	print_servers(&status->servers);
+}
+
+static enum ctl_exit print_and_release(json_t *value)
+{
+	const enum ctl_exit code = ctl_print_json(value);
+
+	json_decref(value);
+	return code;
 }
 
 /* Takes over `status`. */
-static enum ctl_exit member_status(struct ctl *c, json_t *status)
+static enum ctl_exit member_status(struct ctl *c, struct cluster_status *status)
 {
-	enum ctl_exit code = strcmp(ctl_text(status, "health"), "healthy") == 0 ? CTL_OK : CTL_DEGRADED;
+	enum ctl_exit code = status->healthy ? CTL_OK : CTL_DEGRADED;
 
 	if (!c->json)
 		project_print_status(status);
-	else if (ctl_print_json(status) != CTL_OK)
+	else if (print_and_release(status_to_json(status)) != CTL_OK)
 		code = CTL_FAILED;
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 
 static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
+	struct cluster_status *status = ctl_get_status(c);
 	enum ctl_exit code = CTL_OK;
 	bool healthy;
 
 	if (!status)
 		return CTL_FAILED;
-	if (json_object_get(status, "project"))
+	if (status_section(status, "project"))
 		return member_status(c, status);
 	ctl_complete_problems(c, status);
 	ctl_add_bad_pages(c, status, 0);
-	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
+	healthy = status->healthy;
 	ctl_add_releases(c, status);
 	ctl_add_tls(c, status);
 	ctl_add_overview(c, status);
 	problems_of_servers(status);
 	judge_old_programs(status);
 	if (c->json)
-		code = ctl_print_json(status);
+		code = print_and_release(status_to_json(status));
 	else
 		print_status(status);
-	json_decref(status);
+	status_free(status);
 	return code == CTL_OK && !healthy ? CTL_DEGRADED : code;
-}
-
-static void print_server_list(const json_t *servers)
-{
-	table_print_widened(server_columns, servers, "addr");
 }
 
 static enum ctl_exit ctl_server_list(struct ctl *c, const char *unused UNUSED)
 {
-	return ctl_show(c, &(struct shown){"status", "status", "servers", print_server_list}, NULL);
+	struct cluster_status *status = ctl_get_status(c);
+	enum ctl_exit code = CTL_OK;
+
+	if (!status)
+		return CTL_FAILED;
+	if (c->json)
+		code = print_and_release(servers_to_json(&status->servers));
+	else
+		print_servers(&status->servers);
+	status_free(status);
+	return code;
 }
 
 static enum ctl_exit ctl_site_list(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c), *sites;
+	struct cluster_status *status = ctl_get_status(c);
+	json_t *sites;
 	enum ctl_exit code = CTL_OK;
 
 	if (!status)
@@ -332,7 +341,7 @@ static enum ctl_exit ctl_site_list(struct ctl *c, const char *unused UNUSED)
 	else
 		table_print(site_columns, sites);
 	json_decref(sites);
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 

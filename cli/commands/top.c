@@ -58,25 +58,16 @@ void ctl_print_io(const json_t *o)
 	puts(io_text(o));
 }
 
-void ctl_add_overview(struct ctl *c, json_t *status)
+void ctl_add_overview(struct ctl *c, struct cluster_status *status)
 {
-	json_t *server, *overview;
-	size_t i;
+	const struct status_server *leader = status_find(status, status->leader);
+	json_t *overview = leader ? ctl_ask_server(c, leader, "overview", NULL) : NULL;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server) {
-		if (ctl_number(server, "id") != ctl_number(status, "leader") ||
-		    !(overview = ctl_ask_server(c, server, "overview", NULL)))
-			continue;
-		if (json_object_get(overview, "io"))
-			json_object_set(status, "io", json_object_get(overview, "io"));
-		if (json_object_get(overview, "backup"))
-			json_object_set(status, "backup", json_object_get(overview, "backup"));
-		json_array_extend(json_object_get(status, "warnings"),
-		                  json_object_get(overview, "monitor_warnings"));
-		json_array_extend(json_object_get(status, "checks"),
-		                  json_object_get(overview, "monitor_checks"));
-		json_decref(overview);
-	}
+	status_take(status, "io", json_incref(json_object_get(overview, "io")));
+	status_take(status, "backup", json_incref(json_object_get(overview, "backup")));
+	status_take_texts(status, &status->warnings, json_object_get(overview, "monitor_warnings"));
+	status_take_problems(status, &status->checks, json_object_get(overview, "monitor_checks"));
+	json_decref(overview);
 }
 
 static const char *cell_bytes(const json_t *row, const char *key)

@@ -19,65 +19,52 @@ enum action { ACTION_NONE, ACTION_RESTART, ACTION_FINISH };
 struct plan {
 	unsigned level, newest; /* of the cluster; of the newest release that is in sight */
 	enum action action;
-	const json_t *server;   /* to restart */
+	const struct status_server *server; /* to restart */
 	bool safe;
 	char *why;
 };
 
-static bool is_replaced(const json_t *server)
-{
-	return json_is_true(json_object_get(server, "old_program"));
-}
-
 /* Of a server that did not answer nothing is known. */
-static bool is_old(const json_t *server, unsigned newest)
+static bool is_old(const struct status_server *server, unsigned newest)
 {
-	return json_object_get(server, "version") && ctl_number(server, "level_known") < newest;
+	return server->has.version && server->level_known < newest;
 }
 
 /* The leader comes last among hint servers, so that leadership moves once, and to the new release. Access
  * servers come last of all, since one without a keeper means moving guests. */
-static unsigned rank(const json_t *status, const json_t *server)
+static unsigned rank(const struct cluster_status *status, const struct status_server *server)
 {
-	const char *kind = ctl_text(server, "kind");
-
-	if (strcmp(kind, "hint") == 0)
-		return ctl_number(server, "id") == ctl_number(status, "leader");
-	return strcmp(kind, "core") == 0 ? 2 : 3;
+	if (server->kind == SERVER_HINT)
+		return server->id == status->leader;
+	return server->kind == SERVER_CORE ? 2 : 3;
 }
 
-static const json_t *just_started(const json_t *status)
+static const struct status_server *just_started(const struct cluster_status *status)
 {
-	json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (json_object_get(s, "up_seconds") && ctl_number(s, "up_seconds") < SETTLE_SECONDS)
+	FOR_EACH_IN(s, &status->servers)
+		if (s->has.up_seconds && s->up_seconds < SETTLE_SECONDS)
 			return s;
 	return NULL;
 }
 
 /* One that may come back with the old release. */
-static const json_t *first_unknown(const json_t *status)
+static const struct status_server *first_unknown(const struct cluster_status *status)
 {
-	json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (!json_object_get(s, "version") && strcmp(ctl_text(s, "state"), "drained") != 0)
+	FOR_EACH_IN(s, &status->servers)
+		if (!s->has.version && s->state != SERVER_DRAINED)
 			return s;
 	return NULL;
 }
 
-static void judge(const json_t *status, struct plan *p)
+static void judge(const struct cluster_status *status, struct plan *p)
 {
-	const json_t *started = just_started(status), *unknown = first_unknown(status);
+	const struct status_server *started = just_started(status), *unknown = first_unknown(status);
 
 	p->safe = false;
 	if (p->action == ACTION_RESTART && started) {
-		p->why = mem_printf("%s server %" PRIu64 " has only just started", ctl_text(started, "kind"),
-		                    ctl_number(started, "id"));
-	} else if (p->action == ACTION_RESTART && json_object_get(p->server, "keeper")) {
+		p->why = mem_printf("%s server %" PRIu32 " has only just started", server_kind_text(started),
+		                    started->id);
+	} else if (p->action == ACTION_RESTART && p->server->keeper) {
 		p->safe = true;
 		p->why = mem_printf(
 			"systemctl restart keeps its mount: programs and NFS clients only pause, and no "
@@ -85,34 +72,31 @@ static void judge(const json_t *status, struct plan *p)
 	} else if (p->action == ACTION_RESTART) {
 		p->safe = ctl_may_stop(status, p->server, &p->why);
 	} else if (p->action == ACTION_FINISH && unknown) {
-		p->why = mem_printf("%s server %" PRIu64 " does not answer, so its release is not known: "
+		p->why = mem_printf("%s server %" PRIu32 " does not answer, so its release is not known: "
 		                    "start it. Once the upgrade is finished, an old release is refused",
-		                    ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+		                    server_kind_text(unknown), unknown->id);
 	} else if (p->action == ACTION_FINISH) {
 		p->safe = true;
 		p->why = mem_printf("every server runs the new release; afterwards none can go back");
 	} else if (unknown) {
 		p->safe = true;
-		p->why = mem_printf("the cluster has the newest level, but %s server %" PRIu64 " is away: it "
+		p->why = mem_printf("the cluster has the newest level, but %s server %" PRIu32 " is away: it "
 		                    "is refused if it runs an older release (distcloud status)",
-		                    ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+		                    server_kind_text(unknown), unknown->id);
 	} else {
 		p->safe = true;
 		p->why = mem_printf("no server waits for a restart, and the cluster has the newest level");
 	}
 }
 
-static struct plan make_plan(const json_t *status)
+static struct plan make_plan(const struct cluster_status *status)
 {
-	const json_t *servers = json_object_get(status, "servers");
-	struct plan p = {.level = (unsigned)ctl_number(status, "level"), .newest = WIRE_LEVEL};
-	json_t *s;
-	size_t i;
+	struct plan p = {.level = (unsigned)status->level, .newest = WIRE_LEVEL};
 
-	json_array_foreach(servers, i, s)
-		p.newest = MAX(p.newest, (unsigned)ctl_number(s, "level_known"));
-	json_array_foreach(servers, i, s)
-		if ((is_old(s, p.newest) || is_replaced(s)) &&
+	FOR_EACH_IN(s, &status->servers)
+		p.newest = MAX(p.newest, (unsigned)s->level_known);
+	FOR_EACH_IN(s, &status->servers)
+		if ((is_old(s, p.newest) || s->old_program) &&
 		    (!p.server || rank(status, s) < rank(status, p.server)))
 			p.server = s;
 	p.action = p.server ? ACTION_RESTART : p.level < p.newest ? ACTION_FINISH : ACTION_NONE;
@@ -120,18 +104,18 @@ static struct plan make_plan(const json_t *status)
 	return p;
 }
 
-static const char *needs(const json_t *server, unsigned newest)
+static const char *needs(const struct status_server *server, unsigned newest)
 {
-	if (is_replaced(server))
+	if (server->old_program)
 		return "restart";
 	if (is_old(server, newest))
 		return "package, restart";
-	return json_object_get(server, "version") ? "-" : "?";
+	return server->has.version ? "-" : "?";
 }
 
 static const char *cell_release(const json_t *row, const char *key UNUSED)
 {
-	return ctl_release_text(row);
+	return ctl_release_text(ctl_text(row, "version"), ctl_text(row, "commit"));
 }
 
 static const struct column columns[] = {
@@ -145,39 +129,41 @@ static const struct column columns[] = {
 	{0},
 };
 
-static void print_plan(const json_t *status, const struct plan *p)
+static void print_plan(const struct cluster_status *status, const struct plan *p)
 {
-	json_t *s;
-	size_t i;
+	json_t *rows = servers_to_json(&status->servers);
 
 	printf("level:    %u (distcloud %s)%s\n", p->level, level_version(p->level),
 	       p->level < p->newest ? "; any server can go back until the upgrade is finished" : "");
 	if (p->action == ACTION_RESTART)
-		printf("next:     %srestart %s server %" PRIu64 " at %s%s\n",
-		       is_replaced(p->server) ? "" : "install the new package, then ",
-		       ctl_text(p->server, "kind"), ctl_number(p->server, "id"), ctl_text(p->server, "addr"),
-		       ctl_place(p->server));
+		printf("next:     %srestart %s server %" PRIu32 " at %s%s\n",
+		       p->server->old_program ? "" : "install the new package, then ",
+		       server_kind_text(p->server), p->server->id, p->server->addr,
+		       ctl_server_place(p->server));
 	else
 		printf("next:     %s\n", p->action == ACTION_FINISH ? "distcloud upgrade --finish" : "nothing");
 	if (p->action == ACTION_NONE)
 		printf("done:     %s\n\n", p->why);
 	else
 		printf("safe now: %s, %s\n\n", p->safe ? "yes" : "no", p->why);
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		json_object_set_new(s, "needs", json_string(needs(s, p->newest)));
-	table_print_widened(columns, json_object_get(status, "servers"), "addr");
+	for (size_t k = 0; k < status->servers.n; k++)
+		json_object_set_new(json_array_get(rows, k), "needs",
+		                    json_string(needs(status->servers.at[k], p->newest)));
+	table_print_widened(columns, rows, "addr");
+	json_decref(rows);
 }
 
-static enum ctl_exit show(const struct ctl *c, const json_t *status, const struct plan *p)
+static enum ctl_exit show(const struct ctl *c, const struct cluster_status *status, const struct plan *p)
 {
 	static const char *const action[] = {"none", "restart", "finish"};
 	enum ctl_exit code = CTL_OK;
 
 	if (c->json) {
-		json_t *o = json_pack("{s:i, s:i, s:O, s:s, s:O?, s:b, s:s}", "level", (int)p->level,
+		json_t *o = json_pack("{s:i, s:i, s:o, s:s, s:o?, s:b, s:s}", "level", (int)p->level,
 		                      "level_newest", (int)p->newest, "servers",
-		                      json_object_get(status, "servers"), "next", action[p->action], "server",
-		                      json_object_get(p->server, "id"), "safe", p->safe, "why", p->why);
+		                      servers_to_json(&status->servers), "next", action[p->action], "server",
+		                      p->server ? json_integer(p->server->id) : NULL, "safe", p->safe, "why",
+		                      p->why);
 
 		code = ctl_print_json(o);
 		json_decref(o);
@@ -192,17 +178,14 @@ static enum ctl_exit show(const struct ctl *c, const json_t *status, const struc
 #define CANNOT "distcloud: the upgrade cannot be finished: "
 
 /* True, with a message, if a server is known to run the old release. */
-static bool say_old(const json_t *status, unsigned newest)
+static bool say_old(const struct cluster_status *status, unsigned newest)
 {
 	unsigned n = 0;
-	json_t *s;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
+	FOR_EACH_IN(s, &status->servers)
 		if (is_old(s, newest))
-			fprintf(stderr, "%s %" PRIu64,
-			        n++ ? "," : CANNOT "the old release still runs on server",
-			        ctl_number(s, "id"));
+			fprintf(stderr, "%s %" PRIu32,
+			        n++ ? "," : CANNOT "the old release still runs on server", s->id);
 	if (n > 0)
 		fputs("; distcloud upgrade says what to do next\n", stderr);
 	return n > 0;
@@ -222,10 +205,10 @@ static int order_level(struct ctl *c, json_t **reply)
 	return rc;
 }
 
-static void say_finished(const json_t *status, const json_t *reply)
+static void say_finished(const struct cluster_status *status, const json_t *reply)
 {
 	const unsigned level = (unsigned)ctl_number(reply, "level");
-	const json_t *unknown = first_unknown(status);
+	const struct status_server *unknown = first_unknown(status);
 
 	if (!json_is_true(json_object_get(reply, "changed"))) {
 		printf("nothing to do: the cluster is at level %u already\n", level);
@@ -234,11 +217,11 @@ static void say_finished(const json_t *status, const json_t *reply)
 	printf("the cluster is at level %u (distcloud %s); older releases are refused from now on\n", level,
 	       level_version(level));
 	if (unknown)
-		printf("%s server %" PRIu64 " did not answer: make sure that its machine has the new package\n",
-		       ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+		printf("%s server %" PRIu32 " did not answer: make sure that its machine has the new package\n",
+		       server_kind_text(unknown), unknown->id);
 }
 
-static enum ctl_exit finish(struct ctl *c, const json_t *status, const struct plan *p)
+static enum ctl_exit finish(struct ctl *c, const struct cluster_status *status, const struct plan *p)
 {
 	enum ctl_exit code = CTL_FAILED;
 	json_t *reply = NULL;
@@ -263,7 +246,7 @@ static const struct command_option option_finish = {.name = "finish"};
 
 static enum ctl_exit ctl_upgrade(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
+	struct cluster_status *status = ctl_get_status(c);
 	enum ctl_exit code;
 	struct plan plan;
 
@@ -274,7 +257,7 @@ static enum ctl_exit ctl_upgrade(struct ctl *c, const char *unused UNUSED)
 	plan = make_plan(status);
 	code = ctl_has(c, &option_finish) ? finish(c, status, &plan) : show(c, status, &plan);
 	mem_free(plan.why);
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 

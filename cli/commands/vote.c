@@ -21,8 +21,9 @@ static json_t *order_args(const struct vote_wish_text *wish, unsigned n)
 	json_t *servers = json_array();
 
 	for (unsigned i = 0; i < n; i++)
-		json_array_append_new(servers, json_pack("{s:I, s:s, s:s*}", "id", (json_int_t)wish[i].id,
-		                                         "goal", wish[i].goal, "addr", wish[i].addr));
+		json_array_append_new(servers,
+		                      json_pack("{s:I, s:s, s:s*}", "id", (json_int_t)wish[i].id, "goal",
+		                                vote_goal_name(wish[i].goal), "addr", wish[i].addr));
 	return json_pack("{s:o}", "servers", servers);
 }
 
@@ -98,6 +99,11 @@ static const struct command_option option_no_vote = {.name = "no-vote"};
 
 static void say_done(const json_t *done, const struct vote_wish_text *wish, unsigned n)
 {
+	static const char *const results[] = {
+		[HINT_GOAL_VOTE] = "votes",
+		[HINT_GOAL_NO_VOTE] = "keeps a copy of the catalog, without a vote",
+		[HINT_GOAL_GONE] = "is removed: disable its service, and delete its directory",
+	};
 	const json_t *voters = json_object_get(done, "voters"), *id;
 	const size_t votes = json_array_size(voters);
 	size_t i;
@@ -105,10 +111,7 @@ static void say_done(const json_t *done, const struct vote_wish_text *wish, unsi
 	if (!json_is_true(json_object_get(done, "changed")))
 		printf("nothing to do, it is so already\n");
 	for (i = 0; i < n; i++)
-		printf("hint server %" PRIu32 " %s\n", wish[i].id,
-		       wish[i].goal[0] == 'v'   ? "votes"
-		       : wish[i].goal[0] == 'n' ? "keeps a copy of the catalog, without a vote"
-		                                : "is removed: disable its service, and delete its directory");
+		printf("hint server %" PRIu32 " %s\n", wish[i].id, results[wish[i].goal]);
 	printf("votes:");
 	json_array_foreach(voters, i, id)
 		printf(" %" JSON_INTEGER_FORMAT, json_integer_value(id));
@@ -118,7 +121,7 @@ static void say_done(const json_t *done, const struct vote_wish_text *wish, unsi
 		       votes - 1);
 }
 
-static bool take_wish(const struct ctl *c, const char *text, const char *goal, struct vote_wish_text *out)
+static bool take_wish(const struct ctl *c, const char *text, enum hint_goal goal, struct vote_wish_text *out)
 {
 	char *end;
 	const unsigned long id = strtoul(text, &end, 10);
@@ -134,7 +137,7 @@ static bool take_wish(const struct ctl *c, const char *text, const char *goal, s
 	return true;
 }
 
-static enum ctl_exit vote(struct ctl *c, const char *first_goal, const char *other_goals)
+static enum ctl_exit vote(struct ctl *c, enum hint_goal first_goal, enum hint_goal other_goals)
 {
 	struct vote_wish_text wish[CONFIG_HINTS_MAX];
 	json_t *done = NULL;
@@ -160,19 +163,19 @@ static enum ctl_exit vote(struct ctl *c, const char *first_goal, const char *oth
 
 static enum ctl_exit ctl_vote_add(struct ctl *c, const char *first UNUSED)
 {
-	const char *goal = ctl_has(c, &option_no_vote) ? "no-vote" : "vote";
+	const enum hint_goal goal = ctl_has(c, &option_no_vote) ? HINT_GOAL_NO_VOTE : HINT_GOAL_VOTE;
 
 	return vote(c, goal, goal);
 }
 
 static enum ctl_exit ctl_vote_remove(struct ctl *c, const char *first UNUSED)
 {
-	return vote(c, "gone", "gone");
+	return vote(c, HINT_GOAL_GONE, HINT_GOAL_GONE);
 }
 
 static enum ctl_exit ctl_vote_move(struct ctl *c, const char *first UNUSED)
 {
-	return vote(c, "gone", "vote");
+	return vote(c, HINT_GOAL_GONE, HINT_GOAL_VOTE);
 }
 
 static const char vote_add_help[] =

@@ -28,75 +28,63 @@ static PRINTF(2, 3) bool lacks(char lack[LACK_BYTES], const char *fmt, ...)
 
 /* --- the data --- */
 
-static bool stores(const json_t *server)
-{
-	return ctl_is(server, "kind", "core") && !ctl_is(server, "state", "drained");
-}
-
 /* A new leader calls all servers up until their sessions run out. Only one that it has heard has a size. */
-static bool cores_are_known(const json_t *servers, char lack[LACK_BYTES])
+static bool cores_are_known(const struct server_list *servers, char lack[LACK_BYTES])
 {
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(servers, i, s)
-		if (stores(s) && ctl_server_runs(s) && ctl_number(s, "total") == 0)
-			return lacks(lack, "core server %" PRIu64 "%s is not heard yet", ctl_number(s, "id"),
-			             ctl_place(s));
+	FOR_EACH_IN(s, servers)
+		if (server_has_data(s) && server_runs(s) && s->total == 0)
+			return lacks(lack, "core server %" PRIu32 "%s is not heard yet", s->id,
+			             ctl_server_place(s));
 	return true;
 }
 
-static bool has_logs(const json_t *status, const json_t *core)
+static bool has_logs(const struct cluster_status *status, const struct status_server *core)
 {
 	const json_t *home, *id;
 	size_t i, k;
 
-	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home)
+	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home)
 		json_array_foreach(json_object_get(home, "servers"), k, id)
-			if (json_equal(id, json_object_get(core, "id")))
+			if (json_integer_value(id) == core->id)
 				return true;
 	return false;
 }
 
 /* A block needs two of its three replicas. They are in three sites, or on three disks of the only one. With
  * local durability, the last commits are in the guest's own site alone. */
-static bool cores_suffice(const json_t *status, server_id_t access, char lack[LACK_BYTES])
+static bool cores_suffice(const struct cluster_status *status, server_id_t access, char lack[LACK_BYTES])
 {
-	const json_t *servers = json_object_get(status, "servers"), *down = NULL, *s;
-	const char *own = ctl_text(ctl_entry(servers, access), "site"), *site = NULL;
+	const struct server_list *servers = &status->servers;
+	const struct status_server *down = NULL;
+	const char *own = status_lookup(status, access)->site, *site = NULL;
 	bool one_site = true, any_runs = false;
-	size_t i;
 
-	json_array_foreach(servers, i, s) {
-		if (!stores(s))
+	FOR_EACH_IN(s, servers) {
+		if (!server_has_data(s))
 			continue;
-		one_site &= !site || ctl_is(s, "site", site);
-		site = ctl_text(s, "site");
-		any_runs |= ctl_server_runs(s);
+		one_site &= !site || strcmp(s->site, site) == 0;
+		site = s->site;
+		any_runs |= server_runs(s);
 	}
-	json_array_foreach(servers, i, s) {
-		if (!stores(s) || ctl_server_runs(s))
+	FOR_EACH_IN(s, servers) {
+		if (!server_has_data(s) || server_runs(s))
 			continue;
-		if (down && (one_site || !ctl_is(s, "site", ctl_text(down, "site"))))
-			return lacks(lack, "core servers %" PRIu64 " and %" PRIu64 " are down",
-			             ctl_number(down, "id"), ctl_number(s, "id"));
-		if (!any_runs || (ctl_is(s, "site", own) && has_logs(status, s)))
-			return lacks(lack, "core server %" PRIu64 "%s is down", ctl_number(s, "id"),
-			             ctl_place(s));
+		if (down && (one_site || strcmp(s->site, down->site) != 0))
+			return lacks(lack, "core servers %" PRIu32 " and %" PRIu32 " are down", down->id,
+			             s->id);
+		if (!any_runs || (strcmp(s->site, own) == 0 && has_logs(status, s)))
+			return lacks(lack, "core server %" PRIu32 "%s is down", s->id, ctl_server_place(s));
 		down = s;
 	}
 	return true;
 }
 
 /* With two data sites, the policy and the last writes decide whether one is enough. */
-static bool policy_allows(const json_t *status, char lack[LACK_BYTES])
+static bool policy_allows(const struct cluster_status *status, char lack[LACK_BYTES])
 {
-	const json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (problem_is(p, PROBLEM_FLUSHES_WAIT) || problem_is(p, PROBLEM_ALONE_SITE_DOWN))
-			return lacks(lack, "%s", ctl_text(p, "text"));
+	FOR_EACH_IN(p, &status->problems)
+		if (p->code == PROBLEM_FLUSHES_WAIT || p->code == PROBLEM_ALONE_SITE_DOWN)
+			return lacks(lack, "%s", p->text);
 	return true;
 }
 
@@ -105,7 +93,7 @@ static bool policy_allows(const json_t *status, char lack[LACK_BYTES])
 /* A machine without a certificate for commands has only its session to go by. */
 static bool answers(struct ctl *c, const struct config *access, char lack[LACK_BYTES])
 {
-	json_t *status;
+	struct cluster_status *status;
 	bool does;
 
 	if (serving_until(access->directory) <= clock_boottime())
@@ -116,9 +104,9 @@ static bool answers(struct ctl *c, const struct config *access, char lack[LACK_B
 	status = ctl_get_status(c);
 	if (!status)
 		return ask_blames_cert(ask_reason(c->ask)) || lacks(lack, "the leader does not answer");
-	does = cores_are_known(json_object_get(status, "servers"), lack) &&
-	       cores_suffice(status, access->id, lack) && policy_allows(status, lack);
-	json_decref(status);
+	does = cores_are_known(&status->servers, lack) && cores_suffice(status, access->id, lack) &&
+	       policy_allows(status, lack);
+	status_free(status);
 	return does;
 }
 

@@ -33,11 +33,10 @@ static double seconds(const json_t *o, const char *key)
 	return (double)ctl_number(o, key) / 1000;
 }
 
-static bool is_up(const json_t *server)
+/* Of a server in the answer to "why". */
+static enum server_state state_of(const json_t *server)
 {
-	const char *state = ctl_text(server, "state");
-
-	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
+	return server_state_named(ctl_text(server, "state"));
 }
 
 static bool log_waits(const json_t *why)
@@ -56,13 +55,14 @@ static bool say_replica(const json_t *replica, struct verdict *v)
 	size_t i;
 
 	json_array_foreach(servers, i, s) {
-		if (is_up(s))
+		if (state_is_not_missed(state_of(s)))
 			continue;
 		all = false;
 		v->wrong++;
-		tell(v, "- core server %" PRIu64 "%s is %s: its part of the file cannot be reached; start "
-		     "it, or see its log\n", ctl_number(s, "id"), ctl_place(s),
-		     strcmp(ctl_text(s, "state"), "blank") == 0 ? "blank" : "down");
+		tell(v,
+		     "- core server %" PRIu64 "%s is %s: its part of the file cannot be reached; start "
+		     "it, or see its log\n",
+		     ctl_number(s, "id"), ctl_place(s), state_of(s) == SERVER_BLANK ? "blank" : "down");
 	}
 	if (json_is_true(json_object_get(replica, "stale"))) {
 		v->wrong++;
@@ -136,7 +136,7 @@ static void say_holder(const json_t *why, struct verdict *v)
 		return;
 	tell(v, "- access server %" PRIu64 "%s holds it for writing, in epoch %" PRIu64 "\n",
 	     ctl_number(holder, "id"), ctl_place(holder), ctl_number(why, "epoch"));
-	if (!is_up(holder) && !log_waits(why)) {
+	if (!state_is_not_missed(state_of(holder)) && !log_waits(why)) {
 		v->wrong++;
 		tell(v, "- that server has no session (%s): others have the file as soon as they open it, "
 		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu64
@@ -217,7 +217,7 @@ static void say_locks(const json_t *why, struct verdict *v)
 		}
 		if (!said)
 			say_lock(l, v);
-		if (!last || is_up(holder))
+		if (!last || state_is_not_missed(state_of(holder)))
 			continue;
 		v->wrong++;
 		tell(v, "- access server %" PRIu64 " has no session (%s): its locks go to whoever asks "
@@ -348,10 +348,10 @@ static void say_problem(const json_t *problem, struct verdict *v)
 	tell(v, "- %s: %s\n", ctl_text(problem, "text"), ctl_text(problem, "remedy"));
 }
 
-static void append_from(json_t *list, json_t *entry, const json_t *server)
+static void append_from(json_t *list, json_t *entry, const struct status_server *server)
 {
-	json_object_set(entry, "id", json_object_get(server, "id"));
-	json_object_set(entry, "site", json_object_get(server, "site"));
+	json_object_set_new(entry, "id", json_integer(server->id));
+	json_object_set_new(entry, "site", json_string(server->site));
 	json_array_append_new(list, entry);
 }
 
@@ -365,30 +365,28 @@ static json_t *pids_of(const json_t *locks)
 	return pids;
 }
 
-static void name_guests(const json_t *locks, const json_t *server, const json_t *guests)
+static void name_guests(const json_t *locks, const struct status_server *server, const json_t *guests)
 {
 	json_t *lock;
 	size_t i;
 
 	json_array_foreach(locks, i, lock)
-		if (server_of(lock) == ctl_number(server, "id") &&
-		    json_string_length(json_array_get(guests, i)))
+		if (server_of(lock) == server->id && json_string_length(json_array_get(guests, i)))
 			json_object_set(lock, "guest", json_array_get(guests, i));
 }
 
 /* Adds "lost": [{"id", "site", and as the server tells}] and "waiting": [{"id", "site", "ms"}], of all access
  * servers that answer, and the "guest" of their locks. */
-static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
+static void ask_access_servers(struct ctl *c, const struct cluster_status *status, json_t *why)
 {
-	json_t *lost = json_array(), *waiting = json_array(), *which, *s, *answer;
-	size_t i;
+	json_t *lost = json_array(), *waiting = json_array(), *which, *answer;
 
 	which = json_pack("{s:I, s:o}", "ino", (json_int_t)ctl_number(why, "ino"), "pids",
 	                  pids_of(json_object_get(why, "locks")));
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		if (strcmp(ctl_text(s, "kind"), "access") != 0 || !is_up(s))
+	FOR_EACH_IN(s, &status->servers) {
+		if (s->kind != SERVER_ACCESS || !state_is_not_missed(s->state))
 			continue;
-		ask_connect(c->ask, (server_id_t)ctl_number(s, "id"), ctl_text(s, "addr")); /* for the waits */
+		ask_connect(c->ask, s->id, s->addr); /* for the waits */
 		answer = ctl_ask_server(c, s, "file", which);
 		name_guests(json_object_get(why, "locks"), s, json_object_get(answer, "guests"));
 		if (json_object_get(answer, "lost"))
@@ -403,7 +401,7 @@ static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
 	json_decref(which);
 }
 
-static void add_places(const json_t *status, json_t *why)
+static void add_places(const struct cluster_status *status, json_t *why)
 {
 	json_t *one, *s;
 	size_t i, k;
@@ -435,7 +433,7 @@ static bool has_up(const json_t *servers, uint64_t id)
 
 	json_array_foreach(servers, i, s)
 		if (ctl_number(s, "id") == id)
-			return !json_object_get(s, "state") || is_up(s);
+			return !json_object_get(s, "state") || state_is_not_missed(state_of(s));
 	return false;
 }
 
@@ -449,27 +447,26 @@ static bool is_involved(const json_t *why, uint64_t id)
 	json_array_foreach(json_object_get(why, "replicas"), i, r)
 		if (has_up(json_object_get(r, "servers"), id))
 			return true;
-	return (ctl_number(holder, "id") == id && is_up(holder)) || has_up(json_object_get(why, "waiting"), id);
+	return (ctl_number(holder, "id") == id && state_is_not_missed(state_of(holder))) ||
+	       has_up(json_object_get(why, "waiting"), id);
 }
 
 /* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
  * involved. Also its interrupted rollback; a leader of 0.3.0 tells that only of the first such disk. */
-static void add_problems(const json_t *status, json_t *why)
+static void add_problems(const struct cluster_status *status, json_t *why)
 {
 	const bool interrupted = json_is_true(json_object_get(why, "rollback_interrupted"));
-	json_t *list = json_array(), *p;
-	size_t i;
+	json_t *list = json_array();
 
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strcmp(ctl_text(p, "about"), "data") == 0 &&
-		    (ctl_number(p, "ino") == ctl_number(why, "ino") ||
-		     is_involved(why, ctl_number(p, "server")) ||
-		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
-			json_array_append(list, p);
-	json_array_foreach(json_object_get(status, "checks"), i, p)
-		if (problem_is(p, PROBLEM_ROLLBACK_INTERRUPTED) &&
-		    (interrupted || ctl_number(p, "ino") == ctl_number(why, "ino")))
-			json_array_append(list, p);
+	FOR_EACH_IN(p, &status->problems)
+		if (p->about == ABOUT_DATA &&
+		    (p->ino == ctl_number(why, "ino") || is_involved(why, p->server) ||
+		     (p->peer && is_involved(why, p->peer))))
+			json_array_append_new(list, problem_to_json(p));
+	FOR_EACH_IN(p, &status->checks)
+		if (p->code == PROBLEM_ROLLBACK_INTERRUPTED &&
+		    (interrupted || p->ino == ctl_number(why, "ino")))
+			json_array_append_new(list, problem_to_json(p));
 	json_object_set_new(why, "problems", list);
 }
 
@@ -502,12 +499,20 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
 }
 
+/* The leader may have gone since its last answer. */
+static struct cluster_status *status_or_empty(struct ctl *c)
+{
+	struct cluster_status *status = ctl_get_status(c);
+
+	return status ? status : status_new();
+}
+
 /* The leader does not answer, or does not know the path. A request may wait all the same, such as the one that
  * creates the file. */
 static void say_without_catalog(struct ctl *c, bool leader, const char *path, json_t *args)
 {
 	json_t *why = json_pack("{s:o}", "path", admin_path(path));
-	json_t *status = leader ? ctl_get_status(c) : NULL;
+	struct cluster_status *status = leader ? status_or_empty(c) : NULL;
 	bool known;
 
 	if (leader)
@@ -521,7 +526,7 @@ static void say_without_catalog(struct ctl *c, bool leader, const char *path, js
 		printf("%s:\n", ctl_shown(path));
 		why_print_waits(why);
 	}
-	json_decref(status);
+	status_free(status);
 	json_decref(why);
 }
 
@@ -535,17 +540,16 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 	if (rc == -EREMOTEIO)
 		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(why, "error"));
 	if (rc == 0) {
-		json_t *status = ctl_get_status(c);
+		struct cluster_status *status = status_or_empty(c);
 
 		ask_access_servers(c, status, why);
 		why_ask_all(c, status, args, why);
 		add_places(status, why);
 		/* A healthy cluster has no bad page, and a member may not ask for them. */
-		if (json_array_size(json_object_get(status, "problems")) > 0 &&
-		    !json_object_get(status, "project"))
+		if (status->problems.n > 0 && !status_section(status, "project"))
 			ctl_add_bad_pages(c, status, ctl_number(why, "ino"));
 		add_problems(status, why);
-		json_decref(status);
+		status_free(status);
 		code = say(why, c->json);
 		if (c->json && ctl_print_json(why) != CTL_OK)
 			code = CTL_FAILED;

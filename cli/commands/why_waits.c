@@ -8,14 +8,15 @@
 
 #include <stdio.h>
 
-void why_add_place(json_t *server, const json_t *status)
+void why_add_place(json_t *server, const struct cluster_status *status)
 {
-	const json_t *s = problem_server(status, ctl_number(server, "id"));
+	const struct status_server *s = status_find(status, ctl_number(server, "id"));
 
 	if (!server || !s)
 		return;
-	json_object_set(server, "site", json_object_get(s, "site"));
-	json_object_set(server, "host", json_object_get(s, json_object_get(s, "host") ? "host" : "machine"));
+	json_object_set_new(server, "site", json_string(s->site));
+	if (s->has.host || s->has.machine)
+		admin_put_text(server, "host", server_host(s));
 }
 
 /* The access server that waits for a lease may not know who has it, or may remember an earlier holder. */
@@ -31,15 +32,15 @@ static void name_holder(json_t *wait, const json_t *why)
 			json_pack("[{s:I, s:s, s:s}]", "id", holder, "kind", "access", "state", ""));
 }
 
-static void take_waits(json_t *why, const char *key, const json_t *answer, const json_t *server,
-                       const json_t *status)
+static void take_waits(json_t *why, const char *key, const json_t *answer, const struct status_server *server,
+                       const struct cluster_status *status)
 {
 	json_t *wait, *culprit;
 	size_t i, k;
 
 	json_array_foreach(json_object_get(answer, key), i, wait) {
-		json_object_set(wait, "id", json_object_get(server, "id"));
-		json_object_set(wait, "site", json_object_get(server, "site"));
+		json_object_set_new(wait, "id", json_integer(server->id));
+		json_object_set_new(wait, "site", json_string(server->site));
 		why_add_place(wait, status);
 		name_holder(wait, why);
 		json_array_foreach(json_object_get(wait, "servers"), k, culprit)
@@ -49,11 +50,11 @@ static void take_waits(json_t *why, const char *key, const json_t *answer, const
 }
 
 struct asking {
-	const json_t *status;
+	const struct cluster_status *status;
 	json_t *why;
 };
 
-static void on_answer(struct ctl *c UNUSED, const json_t *server, json_t *answer, void *ctx)
+static void on_answer(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
 {
 	const struct asking *a = ctx;
 
@@ -61,11 +62,11 @@ static void on_answer(struct ctl *c UNUSED, const json_t *server, json_t *answer
 }
 
 /* Servers without a session are asked too: all their requests wait. */
-void why_ask_all(struct ctl *c, const json_t *status, json_t *args, json_t *why)
+void why_ask_all(struct ctl *c, const struct cluster_status *status, json_t *args, json_t *why)
 {
 	json_object_set_new(why, "waits", json_array());
 	admin_put(args, "ino", ctl_number(why, "ino"));
-	ctl_ask_all(c, json_object_get(status, "servers"), "access", "waits", args, on_answer,
+	ctl_ask_all(c, &status->servers, SERVER_ACCESS, "waits", args, on_answer,
 	            &(struct asking){status, why});
 }
 
@@ -74,15 +75,17 @@ void why_ask_all(struct ctl *c, const json_t *status, json_t *args, json_t *why)
 static void ask_configured(struct ctl *c, const struct config *own, json_t *args, json_t *why)
 {
 	json_t *server = json_object(), *answer;
+	struct status_server entry = {.id = own->id, .addr = own->listen};
 
 	admin_put(server, "id", own->id);
 	admin_put_text(server, "site", config_site_name(own, own->own_site));
 	ctl_escape_answer(c, server);
 	admin_put_text(server, "addr", own->listen);
-	answer = ctl_ask_server(c, server, "waits", args);
+	entry.site = ctl_text(server, "site");
+	answer = ctl_ask_server(c, &entry, "waits", args);
 	if (json_object_get(answer, "session")) {
-		take_waits(why, "waits", answer, server, NULL);
-		take_waits(why, "other_waits", answer, server, NULL);
+		take_waits(why, "waits", answer, &entry, NULL);
+		take_waits(why, "other_waits", answer, &entry, NULL);
 		json_object_set(server, "session", json_object_get(answer, "session"));
 		json_array_append(json_object_get(why, "asked"), server);
 	}

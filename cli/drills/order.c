@@ -118,16 +118,16 @@ bool drill_renew(struct ctl *c, uint64_t id, nsec_t *due)
 /* --- the watch --- */
 
 /* The leader marks the problems that the drill has caused. */
-static bool finds_trouble(const json_t *status, const json_t *running, char why[WHY_BYTES])
+static bool finds_trouble(const struct cluster_status *status, const json_t *running, char why[WHY_BYTES])
 {
 	const json_t *o;
 	size_t i;
 
 	if (!status)
 		return !say_why(why, "no leader has answered for %d s", (int)(LEADER_WITHIN / NSEC_SEC));
-	json_array_foreach(json_object_get(status, "problems"), i, o)
-		if (!json_is_true(json_object_get(o, "drill")))
-			return !say_why(why, "a real fault has appeared: %s", ctl_text(o, "text"));
+	FOR_EACH_IN(p, &status->problems)
+		if (!p->drill)
+			return !say_why(why, "a real fault has appeared: %s", p->text);
 	json_array_foreach(json_object_get(running, "targets"), i, o)
 		if (!ctl_is(running, "phase", "recovery") &&
 		    is_in_a_home(status, (uint64_t)json_integer_value(o)))
@@ -135,11 +135,11 @@ static bool finds_trouble(const json_t *status, const json_t *running, char why[
 	return false;
 }
 
-json_t *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_BYTES])
+struct cluster_status *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_BYTES])
 {
 	const nsec_t asked = clock_boottime();
-	json_t *status = ctl_get_status(c);
-	const json_t *running = drill_running(json_object_get(status, "drill"), w->id);
+	struct cluster_status *status = ctl_get_status(c);
+	const json_t *running = drill_running(status_section(status, "drill"), w->id);
 	char trouble[WHY_BYTES];
 
 	if (!finds_trouble(status, running, trouble))

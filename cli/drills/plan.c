@@ -89,23 +89,20 @@ static bool find_mount(const struct ctl *c, struct drill_plan *p)
 	                       "measure: use another one");
 }
 
-static bool is_upgraded(const json_t *status)
+static bool is_upgraded(const struct cluster_status *status)
 {
-	const uint64_t level = ctl_number(status, "level");
-	const json_t *s;
-	size_t i;
+	const uint64_t level = status->level;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (ctl_number(s, "level_known") > level || json_is_true(json_object_get(s, "old_program")))
+	FOR_EACH_IN(s, &status->servers)
+		if (s->level_known > level || s->old_program)
 			return false;
 	return level >= WIRE_LEVEL;
 }
 
-static bool cluster_allows(const json_t *status, char why[WHY_BYTES])
+static bool cluster_allows(const struct cluster_status *status, char why[WHY_BYTES])
 {
-	const json_t *running = json_object_get(json_object_get(status, "drill"), "running"), *o;
-	const uint64_t sites = ctl_number(json_object_get(status, "safety"), "sites");
-	size_t i;
+	const json_t *running = json_object_get(status_section(status, "drill"), "running");
+	const uint64_t sites = status->sites;
 
 	if (!is_upgraded(status))
 		return say_why(why, "an upgrade is not finished; distcloud upgrade says what to do next");
@@ -113,34 +110,34 @@ static bool cluster_allows(const json_t *status, char why[WHY_BYTES])
 		return say_why(why, "another drill is running, from %s", ctl_text(running, "host"));
 	if (sites < DATA_SITES)
 		return say_why(why, "it needs three sites with data, and the cluster has %" PRIu64, sites);
-	if (!ctl_is(status, "health", "healthy"))
+	if (!status->healthy)
 		return say_why(why, "the cluster is not healthy: %s",
-		               ctl_text(json_array_get(json_object_get(status, "problems"), 0), "text"));
-	json_array_foreach(json_object_get(status, "servers"), i, o)
-		if (ctl_is(o, "state", "draining"))
-			return say_why(why, "core server %" PRIu64 " is being drained", ctl_number(o, "id"));
-	json_array_foreach(json_object_get(status, "checks"), i, o)
-		if (problem_is(o, PROBLEM_VOTES_CHANGING))
-			return say_why(why, "%s", ctl_text(o, "text"));
+		               status->problems.n > 0 ? status->problems.at[0]->text : "");
+	FOR_EACH_IN(o, &status->servers)
+		if (o->state == SERVER_DRAINING)
+			return say_why(why, "core server %" PRIu32 " is being drained", o->id);
+	FOR_EACH_IN(check, &status->checks)
+		if (check->code == PROBLEM_VOTES_CHANGING)
+			return say_why(why, "%s", check->text);
 	return true;
 }
 
 /* --- the targets --- */
 
-static const json_t *home_around(const json_t *status, uint64_t server)
+static const json_t *home_around(const struct cluster_status *status, uint64_t server)
 {
-	const char *site = ctl_text(problem_server(status, server), "site");
+	const char *site = status_lookup(status, server)->site;
 	const json_t *home, *id;
 	size_t i, k;
 
-	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home)
+	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home)
 		json_array_foreach(json_object_get(home, "servers"), k, id)
-			if (ctl_is(problem_server(status, (uint64_t)json_integer_value(id)), "site", site))
+			if (strcmp(status_lookup(status, (uint64_t)json_integer_value(id))->site, site) == 0)
 				return home;
 	return NULL;
 }
 
-bool is_in_a_home(const json_t *status, uint64_t server)
+bool is_in_a_home(const struct cluster_status *status, uint64_t server)
 {
 	return home_around(status, server) != NULL;
 }
@@ -154,65 +151,62 @@ static bool refuse_home(const char *site, const char *path, char why[WHY_BYTES])
 	               site, *path ? " for " : "", path);
 }
 
-static bool keeps_majority(const json_t *status, const json_t *targets)
+static bool keeps_majority(const struct cluster_status *status, const struct server_list *targets)
 {
 	unsigned votes = 0, left = 0;
-	const json_t *v;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "votes"), i, v) {
-		const bool vote = json_is_true(json_object_get(v, "vote"));
+	FOR_EACH_IN(v, &status->votes) {
+		const bool vote = v->vote;
 
 		votes += vote;
-		left += vote && !ctl_entry(targets, (server_id_t)ctl_number(v, "id"));
+		left += vote && !servers_find(targets, v->id);
 	}
 	return left > votes / 2;
 }
 
 /* ok-to-stop also says yes to a stop that can never be harmless. Nobody has to have a drill. */
-static bool targets_allow(const json_t *status, const json_t *targets, char why[WHY_BYTES])
+static bool targets_allow(const struct cluster_status *status, const struct server_list *targets,
+                          char why[WHY_BYTES])
 {
-	const json_t *narrow = json_object_get(json_object_get(status, "safety"), "narrow_projects"), *s;
+	const json_t *narrow = json_object_get(status_section(status, "safety"), "narrow_projects");
 	char *verdict;
 	const bool ok = ctl_may_stop_all(status, targets, &verdict) || say_why(why, "%s", verdict);
-	size_t i;
 
 	mem_free(verdict);
 	if (!ok)
 		return false;
 	if (!keeps_majority(status, targets))
 		return say_why(why, "the other hint servers have no majority of the votes");
-	json_array_foreach(targets, i, s) {
-		const json_t *home = home_around(status, ctl_number(s, "id"));
-		const char *site = ctl_text(s, "site");
+	FOR_EACH_IN(s, targets) {
+		const json_t *home = home_around(status, s->id);
+		const char *site = s->site;
 
 		if (home)
 			return refuse_home(site, ctl_text(home, "path"), why);
-		if (ctl_is(s, "kind", "core") && *ctl_text(narrow, site))
+		if (s->kind == SERVER_CORE && *ctl_text(narrow, site))
 			return say_why(why, "project %s has fewer than three sites, and needs %s",
 			               ctl_text(narrow, site), site);
 	}
 	return true;
 }
 
-static bool is_breakable(const json_t *server)
+bool drill_is_breakable(const struct status_server *server)
 {
-	return !ctl_is(server, "kind", "access") && ctl_is(server, "state", "up");
+	return server->kind != SERVER_ACCESS && state_is_in_service(server->state);
 }
 
 static bool choose_named(const json_t *settings, struct drill_plan *p)
 {
 	const char *site = ctl_text(settings, "site");
-	json_t *s;
-	size_t i;
 
-	json_array_foreach(json_object_get(p->status, "servers"), i, s)
-		if (is_breakable(s) && (json_object_get(settings, "site")
-		                                ? ctl_is(s, "site", ctl_shown(site)) || ctl_is(s, "site", site)
-		                                : ctl_number(s, "id") == ctl_number(settings, "server")))
-			json_array_append(p->targets, s);
-	if (json_array_size(p->targets) > 0)
-		return targets_allow(p->status, p->targets, p->why);
+	FOR_EACH_IN(s, &p->status->servers)
+		if (drill_is_breakable(s) &&
+		    (json_object_get(settings, "site")
+		             ? strcmp(s->site, ctl_shown(site)) == 0 || strcmp(s->site, site) == 0
+		             : s->id == ctl_number(settings, "server")))
+			LIST_ADD(&p->targets, s);
+	if (p->targets.n > 0)
+		return targets_allow(p->status, &p->targets, p->why);
 	if (json_object_get(settings, "site"))
 		return say_why(p->why, "no site %s has core or hint servers; see distcloud site list", site);
 	return say_why(p->why, "%" PRIu64 " is no core or hint server in use; see distcloud server list",
@@ -222,39 +216,37 @@ static bool choose_named(const json_t *settings, struct drill_plan *p)
 /* The one that may be broken and comes next after the last drill's, by their ids. */
 static bool choose_next(struct drill_plan *p)
 {
-	const json_t *last = json_object_get(json_object_get(p->status, "drill"), "last");
+	const json_t *last = json_object_get(status_section(p->status, "drill"), "last");
 	const server_id_t after =
 		(server_id_t)json_integer_value(json_array_get(json_object_get(last, "targets"), 0));
-	json_t *s, *best = NULL;
-	size_t i;
+	struct status_server *best = NULL;
 
-	json_array_foreach(json_object_get(p->status, "servers"), i, s) {
-		json_t *one = json_pack("[O]", s);
+	FOR_EACH_IN(s, &p->status->servers) {
+		struct server_list one = status_only(p->status, s->id);
 
-		if (is_breakable(s) && targets_allow(p->status, one, p->why) &&
-		    (!best || (server_id_t)(ctl_number(s, "id") - after - 1) <
-		                      (server_id_t)(ctl_number(best, "id") - after - 1)))
+		if (drill_is_breakable(s) && targets_allow(p->status, &one, p->why) &&
+		    (!best || (server_id_t)(s->id - after - 1) < (server_id_t)(best->id - after - 1)))
 			best = s;
-		json_decref(one);
+		mem_free(one.at);
 	}
 	if (!best)
 		return false;
 	p->why[0] = '\0';
-	json_array_append(p->targets, best);
+	LIST_ADD(&p->targets, best);
 	return true;
 }
 
 static void describe(const json_t *settings, struct drill_plan *p)
 {
-	const json_t *first = json_array_get(p->targets, 0);
+	const struct status_server *first = p->targets.n > 0 ? p->targets.at[0] : NULL;
 	const char *fault = ctl_text(settings, "fault");
 	char what[WHY_BYTES];
 
 	if (json_object_get(settings, "site"))
 		say_why(what, "%s of the core and hint servers in %s", fault, ctl_text(settings, "site"));
 	else if (first)
-		say_why(what, "%s of %s server %" PRIu64 "%s", fault, ctl_text(first, "kind"),
-		        ctl_number(first, "id"), ctl_place(first));
+		say_why(what, "%s of %s server %" PRIu32 "%s", fault, server_kind_text(first), first->id,
+		        ctl_server_place(first));
 	else
 		say_why(what, "%s of a server", fault);
 	snprintf(p->what, sizeof(p->what), "%.199s", what);
@@ -264,8 +256,8 @@ static void describe(const json_t *settings, struct drill_plan *p)
 
 void drill_plan_free(struct drill_plan *p)
 {
-	json_decref(p->targets);
-	json_decref(p->status);
+	mem_free(p->targets.at);
+	status_free(p->status);
 	*p = (struct drill_plan){0};
 }
 
@@ -276,7 +268,6 @@ bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
 	drill_plan_free(p);
 	(void)gethostname(p->host, sizeof(p->host) - 1);
 	p->host[strcspn(p->host, ".")] = '\0';
-	p->targets = json_array();
 	p->status = ctl_get_status(c);
 	if (p->status)
 		ctl_add_releases(c, p->status);
@@ -289,19 +280,20 @@ bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
 	return good;
 }
 
-bool drill_wake(struct ctl *c, const json_t *server, char why[WHY_BYTES])
+bool drill_wake(struct ctl *c, const struct status_server *server, char why[WHY_BYTES])
 {
-	const server_id_t id = (server_id_t)ctl_number(server, "id");
+	const server_id_t id = server->id;
 	json_t *reply = NULL;
-	const int rc = ask(c->ask, id, ctl_text(server, "addr"), id, "drill-wake", NULL, LEADER_WITHIN, &reply);
+	const int rc = ask(c->ask, id, server->addr, id, "drill-wake", NULL, LEADER_WITHIN, &reply);
 
 	if (rc == -EREMOTEIO)
-		say_why(why, "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
-		             "distcloud-fault.socket there", ctl_text(server, "kind"), id, ctl_place(server),
-		        ctl_text(reply, "error"));
+		say_why(why,
+		        "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
+		        "distcloud-fault.socket there",
+		        server_kind_text(server), id, ctl_server_place(server), ctl_text(reply, "error"));
 	else if (rc < 0)
-		say_why(why, "%s server %" PRIu32 "%s does not answer this machine", ctl_text(server, "kind"),
-		        id, ctl_place(server));
+		say_why(why, "%s server %" PRIu32 "%s does not answer this machine", server_kind_text(server),
+		        id, ctl_server_place(server));
 	json_decref(reply);
 	return rc == 0;
 }

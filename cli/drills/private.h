@@ -32,8 +32,8 @@ const char *settings_check(const struct ctl *c);
 json_t *settings_given(const struct ctl *c, const json_t *base);
 
 struct drill_plan {
-	json_t *status;  /* NULL: there is no leader */
-	json_t *targets; /* entries of its servers */
+	struct cluster_status *status; /* NULL: there is no leader */
+	struct server_list targets;    /* entries of its servers */
 	char what[200];  /* "pause of core server 21 on st2" */
 	char host[256];  /* this machine */
 	server_id_t access;
@@ -44,8 +44,11 @@ struct drill_plan {
 /* Begin with zeros. It may be called again. False if the drill is refused. */
 bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p);
 void drill_plan_free(struct drill_plan *p);
-bool drill_wake(struct ctl *c, const json_t *server, char why[WHY_BYTES]); /* that machine's target.c */
-bool is_in_a_home(const json_t *status, uint64_t server); /* its site is one of local durability */
+/* Starts that machine's target.c. */
+bool drill_wake(struct ctl *c, const struct status_server *server, char why[WHY_BYTES]);
+bool drill_is_breakable(const struct status_server *server);
+/* Its site is one of local durability. */
+bool is_in_a_home(const struct cluster_status *status, uint64_t server);
 
 /* --- order.c: what the runner and the targets share --- */
 
@@ -67,7 +70,7 @@ struct watch {
 
 /* Looks at the cluster once. Returns its status, or NULL without a leader. Sets `why` if the drill has to end:
  * for a problem that is not its own and has lasted so long, or because somebody has ended it. */
-json_t *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_BYTES]);
+struct cluster_status *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_BYTES]);
 
 /* --- load_sys.c: a child process that works on the mount, so that the runner never waits for that --- */
 

@@ -20,7 +20,7 @@ struct run {
 	struct watch watch;
 	struct load *load;
 	nsec_t renew_at, broke_at, undone_at;
-	json_t *down;       /* the ids of the targets that the cluster has missed */
+	struct server_list down; /* the targets that the cluster has missed */
 	json_t *report;
 	const char *result; /* NULL: it may still pass */
 	char why[WHY_BYTES];
@@ -74,11 +74,10 @@ static bool is_allowed(struct run *r)
 
 static void describe(struct run *r)
 {
-	json_t *ids = json_array(), *s;
-	size_t i;
+	json_t *ids = json_array();
 
-	json_array_foreach(r->plan.targets, i, s)
-		json_array_append(ids, json_object_get(s, "id"));
+	FOR_EACH_IN(s, &r->plan.targets)
+		json_array_append_new(ids, json_integer(s->id));
 	r->report = json_pack("{s:o, s:o, s:o, s:s, s:b}", "what", admin_text(r->plan.what), "host",
 	                      admin_text(r->plan.host), "targets", ids, "fault", ctl_text(r->settings, "fault"),
 	                      "scheduled", ctl_has(r->c, &option_scheduled));
@@ -96,26 +95,26 @@ static bool begin(struct run *r)
 }
 
 /* True once the load works and every target is ready. Otherwise `lacks` says what is missing. */
-static bool is_prepared(struct run *r, const json_t *status, char lacks[WHY_BYTES])
+static bool is_prepared(struct run *r, const struct cluster_status *status, char lacks[WHY_BYTES])
 {
-	const json_t *running = drill_running(json_object_get(status, "drill"), r->watch.id), *s;
+	const json_t *running = drill_running(status_section(status, "drill"), r->watch.id);
 	struct load_figures load;
 	bool ready = true;
-	size_t i;
 
 	load_get(r->load, &load);
 	if (load.state == LOAD_FAILED)
 		return ends(r, "skipped", load.why);
 	if (load.state != LOAD_WORKS)
 		return say_why(lacks, "its first write to %s has not returned", r->plan.mount);
-	json_array_foreach(r->plan.targets, i, s) {
-		if (drill_lists(running, "ready", ctl_number(s, "id")))
+	FOR_EACH_IN(s, &r->plan.targets) {
+		if (drill_lists(running, "ready", s->id))
 			continue;
 		if (!drill_wake(r->c, s, lacks))
 			return ends(r, "skipped", lacks);
-		ready = say_why(lacks, "the machine of %s server %" PRIu64 "%s has not joined in; see "
-		                       "journalctl -u distcloud-fault there", ctl_text(s, "kind"),
-		                ctl_number(s, "id"), ctl_place(s));
+		ready = say_why(lacks,
+		                "the machine of %s server %" PRIu32 "%s has not joined in; see "
+		                "journalctl -u distcloud-fault there",
+		                server_kind_text(s), s->id, ctl_server_place(s));
 	}
 	return ready && (!r->watch.since || say_why(lacks, "the cluster does not stay healthy"));
 }
@@ -126,10 +125,10 @@ static bool prepare(struct run *r)
 
 	for (;; rest(r)) {
 		char why[WHY_BYTES] = "", lacks[WHY_BYTES] = "the leader does not answer";
-		json_t *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
+		struct cluster_status *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
 		const bool ready = status && !why[0] && is_prepared(r, status, lacks);
 
-		json_decref(status);
+		status_free(status);
 		if (ready)
 			return true;
 		if (r->result || why[0] || clock_boottime() > end)
@@ -155,28 +154,26 @@ static void judge_load(struct run *r)
 		ends(r, "failed", why);
 }
 
-static bool has_problem(const json_t *status, const json_t *server)
+static bool has_problem(const struct cluster_status *status, const struct status_server *server)
 {
-	const json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (ctl_number(p, "server") == ctl_number(server, "id"))
+	FOR_EACH_IN(p, &status->problems)
+		if (p->server == server->id)
 			return true;
 	return false;
 }
 
 /* Returns a target that was down, and is well again. */
-static const json_t *note_down(struct run *r, const json_t *status)
+static const struct status_server *note_down(struct run *r, const struct cluster_status *status)
 {
-	const json_t *s, *back = NULL;
-	size_t i;
+	const struct status_server *back = NULL;
 
-	json_array_foreach(status ? r->plan.targets : NULL, i, s) {
-		const bool known = ctl_entry(r->down, (server_id_t)ctl_number(s, "id"));
+	if (!status)
+		return NULL;
+	FOR_EACH_IN(s, &r->plan.targets) {
+		const bool known = servers_find(&r->down, s->id);
 
 		if (has_problem(status, s) && !known)
-			json_array_append_new(r->down, json_deep_copy(s));
+			LIST_ADD(&r->down, s);
 		else if (known && !has_problem(status, s))
 			back = s;
 	}
@@ -190,20 +187,20 @@ static void watch_fault(struct run *r)
 
 	for (; !r->result && clock_boottime() < end; rest(r)) {
 		char why[WHY_BYTES] = "";
-		json_t *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
-		const json_t *back = note_down(r, status);
+		struct cluster_status *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
+		const struct status_server *back = note_down(r, status);
 
 		all_down_at = back ? all_down_at : clock_boottime();
 		if (!why[0] && back && clock_boottime() - all_down_at > HEALTHY_FOR)
-			say_why(why, "%s server %" PRIu64 " has come back before its time",
-			        ctl_text(back, "kind"), ctl_number(back, "id"));
+			say_why(why, "%s server %" PRIu32 " has come back before its time",
+			        server_kind_text(back), back->id);
 		if (why[0])
 			ends(r, "aborted", why);
 		judge_load(r);
-		json_decref(status);
+		status_free(status);
 	}
 	r->undone_at = MIN(clock_boottime(), end);
-	if (!r->result && json_array_size(r->down) < json_array_size(r->plan.targets))
+	if (!r->result && r->down.n < r->plan.targets.n)
 		ends(r, "failed", "the cluster has not noticed the fault, or it was never made");
 }
 
@@ -217,12 +214,9 @@ static void order_undo(struct run *r)
 
 /* --- after it --- */
 
-static bool targets_are_back(const struct run *r, const json_t *status)
+static bool targets_are_back(const struct run *r, const struct cluster_status *status)
 {
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(r->plan.targets, i, s)
+	FOR_EACH_IN(s, &r->plan.targets)
 		if (!status || has_problem(status, s))
 			return false;
 	return true;
@@ -235,21 +229,22 @@ static bool wait_for_recovery(struct run *r)
 
 	for (;; rest(r)) {
 		char why[WHY_BYTES] = "";
-		json_t *status = watch_look(r->c, &r->watch, RECOVERY_TROUBLE, why);
+		struct cluster_status *status = watch_look(r->c, &r->watch, RECOVERY_TROUBLE, why);
 		const nsec_t now = clock_boottime();
 		bool over = false;
 
-		healthy_at = !ctl_is(status, "health", "healthy") ? 0 : healthy_at ? healthy_at : now;
+		healthy_at = !status || !status->healthy ? 0 : healthy_at ? healthy_at : now;
 		if (why[0])
 			ends(r, "aborted", why);
 		judge_load(r);
 		if (!healthy_at && r->result && strcmp(r->result, "aborted") == 0) {
 			over = targets_are_back(r, status) || now - r->undone_at > RETURN_WITHIN;
 		} else if (!healthy_at && now - r->undone_at > RECOVER_WITHIN) {
-			say_why(why, "the cluster has not recovered in 10 min: %s", ctl_text(status, "health"));
+			say_why(why, "the cluster has not recovered in 10 min: %s",
+			        status ? status->health : "");
 			over = !ends(r, "failed", why);
 		}
-		json_decref(status);
+		status_free(status);
 		if (healthy_at && now - healthy_at >= HEALTHY_FOR) {
 			put_ms(r, "recovery_ms", healthy_at - r->undone_at);
 			return true;
@@ -259,9 +254,9 @@ static bool wait_for_recovery(struct run *r)
 	}
 }
 
-static void add_bytes(struct ctl *c UNUSED, const json_t *server, json_t *answer, void *ctx)
+static void add_bytes(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
 {
-	const char *site = ctl_text(server, "site");
+	const char *site = server->site;
 
 	admin_put(ctx, site, ctl_number(ctx, site) + ctl_number(answer, "bytes"));
 }
@@ -275,7 +270,7 @@ static bool replicas_are_whole(struct run *r, const struct load_figures *load, c
 	const json_t *site;
 	size_t i;
 
-	ctl_ask_all(r->c, json_object_get(r->plan.status, "servers"), "core", "file", args, add_bytes, bytes);
+	ctl_ask_all(r->c, &r->plan.status->servers, SERVER_CORE, "file", args, add_bytes, bytes);
 	json_array_foreach(json_object_get(file, "sites"), i, site) {
 		const uint64_t has = ctl_number(bytes, json_string_value(site)) / PAGE_BYTES;
 
@@ -367,10 +362,8 @@ static bool is_agreed(const struct run *r)
 static void ask_targets(struct run *r)
 {
 	char why[WHY_BYTES];
-	const json_t *s;
-	size_t i;
 
-	json_array_foreach(r->plan.targets, i, s)
+	FOR_EACH_IN(s, &r->plan.targets)
 		if (!r->result && !drill_wake(r->c, s, why))
 			ends(r, "skipped", why);
 }
@@ -421,13 +414,12 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 		code = timer_remove() ? CTL_OK : CTL_FAILED;
 	} else {
 		r.settings = settings_given(c, json_object_get(schedule, "settings"));
-		r.down = json_array();
 		if (ctl_has(c, &option_on_time) && !schedule_is_due(schedule, why))
 			ends(&r, "skipped", why);
 		code = run_drill(&r);
 	}
 	json_decref(r.report);
-	json_decref(r.down);
+	mem_free(r.down.at);
 	json_decref(r.settings);
 	drill_plan_free(&r.plan);
 	json_decref(state);

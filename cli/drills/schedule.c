@@ -97,11 +97,9 @@ bool timer_remove(void)
 static bool all_take_part(struct ctl *c, const json_t *settings, struct drill_plan *p)
 {
 	const bool named = json_object_get(settings, "site") || json_object_get(settings, "server");
-	const json_t *s;
-	size_t i;
 
-	json_array_foreach(named ? p->targets : json_object_get(p->status, "servers"), i, s)
-		if (!ctl_is(s, "kind", "access") && ctl_is(s, "state", "up") && !drill_wake(c, s, p->why))
+	FOR_EACH_IN(s, named ? &p->targets : &p->status->servers)
+		if (drill_is_breakable(s) && !drill_wake(c, s, p->why))
 			return false;
 	return true;
 }

@@ -79,13 +79,13 @@ static bool waits_for_all(struct ctl *c, struct watch *w)
 	bool begins = false;
 
 	while (!begins && !why[0] && clock_boottime() < end) {
-		json_t *status = watch_look(c, w, TROUBLE_LASTS, why);
-		const json_t *running = drill_running(json_object_get(status, "drill"), w->id);
+		struct cluster_status *status = watch_look(c, w, TROUBLE_LASTS, why);
+		const json_t *running = drill_running(status_section(status, "drill"), w->id);
 
 		begins = !why[0] && !w->since && ctl_is(running, "phase", "fault");
 		if (ctl_is(running, "phase", "recovery") && !why[0])
 			say_why(why, "it is over");
-		json_decref(status);
+		status_free(status);
 		if (!begins)
 			ask_pause(c->ask, LOOK_EVERY / 2);
 	}
@@ -121,12 +121,12 @@ static void hold(struct ctl *c, struct watch *w, nsec_t deadline, char why[WHY_B
 	bool over = false;
 
 	while (!over && !why[0] && clock_boottime() < deadline) {
-		json_t *status;
+		struct cluster_status *status;
 
 		c->timeout = MAX(MIN(deadline - clock_boottime(), LEADER_WITHIN), ASKS_FOR_LEAST);
 		status = watch_look(c, w, TROUBLE_LASTS, why);
-		over = ctl_is(drill_running(json_object_get(status, "drill"), w->id), "phase", "recovery");
-		json_decref(status);
+		over = ctl_is(drill_running(status_section(status, "drill"), w->id), "phase", "recovery");
+		status_free(status);
 		if (!over && !why[0])
 			ask_pause(c->ask, MAX(MIN(deadline - clock_boottime(), LOOK_EVERY), 0));
 	}

@@ -13,9 +13,9 @@
 #define ANSWERS_WITHIN NSEC_SEC
 #define ASKED_WITHIN_SECONDS 3
 
-static bool may_run(const json_t *entry)
+static bool may_run(const struct status_server *entry)
 {
-	return ctl_server_runs(entry) || ctl_is(entry, "state", "blank");
+	return server_runs(entry) || entry->state == SERVER_BLANK;
 }
 
 static bool is_same_process(const json_t *a, const json_t *b)
@@ -38,13 +38,13 @@ static bool answers_here(struct ctl *c, server_id_t id, const json_t *stats)
 	return same;
 }
 
-static bool was_last_here(const struct config *server, const json_t *entry)
+static bool was_last_here(const struct config *server, const struct status_server *entry)
 {
-	return host_has_address(ctl_text(entry, "addr")) ||
-	       (ctl_is(entry, "addr", server->advertise) && host_has_address(server->listen));
+	return host_has_address(entry->addr) ||
+	       (strcmp(entry->addr, server->advertise) == 0 && host_has_address(server->listen));
 }
 
-static enum ownership of_server(struct ctl *c, const struct config *server, const json_t *entry)
+static enum ownership of_server(struct ctl *c, const struct config *server, const struct status_server *entry)
 {
 	unsigned answers = 0;
 
@@ -100,14 +100,15 @@ static enum ownership judge(const struct ctl *c, const struct finding found[OWNE
 	return clone ? OWNED_ELSEWHERE : OWNED_UNSURE;
 }
 
-enum ownership ownership_of_machine(struct ctl *c, const json_t *status, char why[OWNERSHIP_WHY_BYTES])
+enum ownership ownership_of_machine(struct ctl *c, const struct cluster_status *status,
+                                    char why[OWNERSHIP_WHY_BYTES])
 {
 	struct finding found[OWNED_UNSURE + 1] = {0};
 	static struct config server;
 
 	for (const struct config_here *here = c->config->here; here < c->config->here + c->config->servers;
 	     here++) {
-		const json_t *entry = ctl_entry(json_object_get(status, "servers"), here->id);
+		const struct status_server *entry = status_find(status, here->id);
 		char file[CONFIG_PATH_MAX];
 		struct finding *f;
 
@@ -118,28 +119,28 @@ enum ownership ownership_of_machine(struct ctl *c, const json_t *status, char wh
 			return OWNED_UNSURE;
 		f = &found[of_server(c, &server, entry)];
 		if (!f->here)
-			*f = (struct finding){here, ctl_text(entry, "addr")};
+			*f = (struct finding){here, entry->addr};
 	}
 	return judge(c, found, why);
 }
 
-bool ownership_check(struct ctl *c, const json_t *status)
+bool ownership_check(struct ctl *c, const struct cluster_status *status)
 {
 	char why[OWNERSHIP_WHY_BYTES];
 
 	return ownership_of_machine(c, status, why) == OWNED_HERE || setup_fail("%s", why);
 }
 
-bool ownership_allows_cert(struct ctl *c, const json_t *status, const struct config *server)
+bool ownership_allows_cert(struct ctl *c, const struct cluster_status *status, const struct config *server)
 {
-	const json_t *entry = ctl_entry(json_object_get(status, "servers"), server->id);
+	const struct status_server *entry = status_find(status, server->id);
 	const enum ownership owned = entry ? of_server(c, server, entry) : OWNED_HERE;
 
 	if (owned == OWNED_ELSEWHERE)
 		return setup_fail("server %" PRIu32
 		                  " runs on another machine, at %s, and a new certificate would "
 		                  "shut it out. If this machine is a clone, run distcloud leave here",
-		                  server->id, ctl_text(entry, "addr"));
+		                  server->id, entry->addr);
 	return owned == OWNED_HERE || host_has_address(server->listen) ||
 	       setup_fail("server %" PRIu32 " listens at %s, which is no address of this machine: run this "
 	                  "command on its machine, or correct its configuration",

@@ -17,9 +17,11 @@ enum ownership {
 
 /* Of all servers in the [machine] of c->config. OWNED_ELSEWHERE means that this machine is a clone: none of
  * them is here. Unless they are OWNED_HERE, `why` has the reason and the remedy. */
-enum ownership ownership_of_machine(struct ctl *c, const json_t *status, char why[OWNERSHIP_WHY_BYTES]);
-bool ownership_check(struct ctl *c, const json_t *status); /* true if OWNED_HERE; otherwise it says why not */
+enum ownership ownership_of_machine(struct ctl *c, const struct cluster_status *status,
+                                    char why[OWNERSHIP_WHY_BYTES]);
+/* True if OWNED_HERE; otherwise it says why not. */
+bool ownership_check(struct ctl *c, const struct cluster_status *status);
 
 /* A new certificate shuts out whoever has the last one. A server that has moved here may get one, and a copy
  * may not. Says why not. */
-bool ownership_allows_cert(struct ctl *c, const json_t *status, const struct config *server);
+bool ownership_allows_cert(struct ctl *c, const struct cluster_status *status, const struct config *server);

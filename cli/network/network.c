@@ -47,21 +47,18 @@ void network_plan_add_other(struct network_plan *p, const struct network_server 
 	*append(&p->other, &p->others) = *s;
 }
 
-void network_plan_add_status(struct network_plan *p, const json_t *status)
+void network_plan_add_servers(struct network_plan *p, const struct server_list *servers)
 {
-	const json_t *o;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, o) {
+	FOR_EACH_IN(o, servers) {
 		struct network_server s = {
-			.id = (server_id_t)ctl_number(o, "id"),
-			.kind = ctl_is(o, "kind", "hint") ? SERVER_HINT : SERVER_CORE,
-			.down = !ctl_server_runs(o),
+			.id = o->id,
+			.kind = o->kind == SERVER_HINT ? SERVER_HINT : SERVER_CORE,
+			.down = !server_runs(o),
 		};
 
-		snprintf(s.addr, sizeof(s.addr), "%s", ctl_text(o, "addr"));
-		snprintf(s.site, sizeof(s.site), "%s", ctl_text(o, "site"));
-		if (!ctl_is(o, "kind", "access") && !(s.down && ctl_is(o, "state", "drained")))
+		snprintf(s.addr, sizeof(s.addr), "%s", o->addr);
+		snprintf(s.site, sizeof(s.site), "%s", o->site);
+		if (o->kind != SERVER_ACCESS && !(s.down && o->state == SERVER_DRAINED))
 			network_plan_add_other(p, &s);
 	}
 }
@@ -220,7 +217,7 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused UNUSED)
 	struct network_plan p = {.cluster = c->config->cluster, .config_path = c->config_path};
 	struct ctl asking = *c;
 	struct report r;
-	json_t *status;
+	struct cluster_status *status;
 
 	report_begin(&r, c->config_path, c->json);
 	add_machine(&p, c->config, &r);
@@ -228,8 +225,9 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused UNUSED)
 	ask_limit_segments(c->ask, SMALL_SEGMENT);
 	status = ctl_get_status(&asking);
 	ask_limit_segments(c->ask, 0);
-	network_plan_add_status(&p, status);
-	if (!status) {
+	if (status) {
+		network_plan_add_servers(&p, &status->servers);
+	} else {
 		add_configured_hints(&p, c->config);
 		report_say(&r, REPORT_WARNING, "without a leader only the hint servers of %s are checked",
 		           c->config_path);
@@ -237,6 +235,6 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused UNUSED)
 	p.keys = c->keys ? &c->keys->ring : NULL;
 	network_check(&p, &r);
 	network_plan_fini(&p);
-	json_decref(status);
+	status_free(status);
 	return report_end(&r);
 }

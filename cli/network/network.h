@@ -39,8 +39,8 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused);
 /* --- the same in steps, for a machine whose configuration is not written yet. A plan begins zeroed --- */
 /* A server as config_load_server() or config_parse() gives it, of any kind. Sets `site` and `from`. */
 void network_plan_add_own(struct network_plan *p, const struct config *server);
-/* The "servers" of the leader's status, without the own ones: so add those first. */
-void network_plan_add_status(struct network_plan *p, const json_t *status);
+/* The servers of the leader's status, without the own ones: so add those first. */
+void network_plan_add_servers(struct network_plan *p, const struct server_list *servers);
 void network_plan_add_other(struct network_plan *p, const struct network_server *s);
 void network_plan_fini(struct network_plan *p);
 /* Measures, prints and adds "network" to the report, between report_begin() and report_end(). Without others it

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
+#include "hint-server/problems/status.h"
 
 enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with a message */
 
@@ -9,5 +10,6 @@ enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with
 const char *ctl_shown(const char *text);
 /* " on alpha in nara", as far as the server has "host" and "site"; lives until the second call after. */
 const char *ctl_place(const json_t *server);
+const char *ctl_server_place(const struct status_server *server); /* the same */
 /* 1536 -> "1.5 KiB", in a buffer that lives until the fourth call after. */
 const char *ctl_size_text(uint64_t bytes);

@@ -45,15 +45,22 @@ enum ctl_exit ctl_print_json(const json_t *value)
 	return CTL_OK;
 }
 
-/* A leader of 0.2.0 knows only the machines of core servers. */
-const char *ctl_place(const json_t *server)
+static const char *place_text(const char *host, const char *site)
 {
 	static char places[2][1024];
 	static unsigned next;
-	const char *host = ctl_text(server, json_object_get(server, "host") ? "host" : "machine");
-	const char *site = ctl_text(server, "site");
 	char *out = places[next++ % ARRAY_LEN(places)];
 
 	snprintf(out, sizeof(places[0]), "%s%s%s%s", *host ? " on " : "", host, *site ? " in " : "", site);
 	return out;
+}
+
+const char *ctl_place(const json_t *server)
+{
+	return place_text(ctl_text(server, "host"), ctl_text(server, "site"));
+}
+
+const char *ctl_server_place(const struct status_server *server)
+{
+	return place_text(server_host(server), server->site);
 }

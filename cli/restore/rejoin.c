@@ -14,7 +14,8 @@
 struct rejoin {
 	struct ctl c;
 	struct config config; /* with the hint servers that the token leads to */
-	json_t *restored, *status;
+	json_t *restored;
+	struct cluster_status *status;
 	struct hint_list hints;
 	bool changed, unfinished;
 
@@ -253,7 +254,7 @@ static bool renew_hint(struct rejoin *j)
 static bool rejoin_hint(struct rejoin *j)
 {
 	const bool member = hint_list_find(&j->hints, j->server.id);
-	const struct vote_wish_text wish = {j->server.id, "no-vote", j->server.advertise};
+	const struct vote_wish_text wish = {j->server.id, HINT_GOAL_NO_VOTE, j->server.advertise};
 	json_t *done = NULL;
 	enum ctl_exit code;
 
@@ -317,7 +318,7 @@ static bool admit(struct rejoin *j)
 
 static bool rejoin_server(struct rejoin *j)
 {
-	const json_t *entry = ctl_entry(json_object_get(j->status, "servers"), j->server.id);
+	const struct status_server *entry = status_find(j->status, j->server.id);
 	const bool core = j->server.kind == SERVER_CORE;
 
 	if (j->name && !ownership_allows_cert(&j->c, j->status, &j->server))
@@ -328,7 +329,7 @@ static bool rejoin_server(struct rejoin *j)
 		return setup_fail("%s has no core server: mount its disk. If that is lost, mount a new "
 		                  "one, and run distcloud %s %s", j->server.directory,
 		                  j->name ? "disk replace" : "format", j->name ? j->name : j->file);
-	if (ctl_server_runs(entry))
+	if (server_runs(entry))
 		return true;
 	/* A core server needs no restart to ask a hint server that it knows. */
 	if (!core || j->name || needs_cert(j) || !files_in_use(j->server.directory)) {
@@ -389,7 +390,7 @@ static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 		puts("no server of this configuration needs anything");
 	json_decref(o);
 	json_decref(j->restored);
-	json_decref(j->status);
+	status_free(j->status);
 	free(path);
 	mem_free(j);
 	return code;

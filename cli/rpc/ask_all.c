@@ -2,6 +2,7 @@
 #include "cli/rpc/rpc.h"
 
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "common/wire/level.h"
 
 #include <stdio.h>
@@ -12,10 +13,10 @@
 #define CONNECTED_WITHIN_TLS (750 * NSEC_MSEC) /* three round trips instead of two */
 #define PAUSE (10 * NSEC_MSEC)
 
-/* `kind` NULL: any. */
-static bool is_of(const json_t *server, const char *kind)
+/* `kind` 0: any. */
+static bool is_of(const struct status_server *server, enum server_kind kind)
 {
-	return !kind || strcmp(ctl_text(server, "kind"), kind) == 0;
+	return !kind || server->kind == kind;
 }
 
 static json_t *answer_or_null(const struct ctl *c, int rc, json_t *answer)
@@ -44,57 +45,55 @@ json_t *ctl_ask_relayed(struct ctl *c, server_id_t id, const char *verb, json_t 
 }
 
 /* At the private address of another site there may be nobody, or another server. */
-static json_t *ask_one(struct ctl *c, const json_t *server, bool dial, const char *verb, json_t *args)
+static json_t *ask_one(struct ctl *c, const struct status_server *server, bool dial, const char *verb,
+                       json_t *args)
 {
-	const server_id_t id = (server_id_t)ctl_number(server, "id");
+	const server_id_t id = server->id;
 	json_t *answer = NULL;
-	const int rc = dial ? ask(c->ask, id, ctl_text(server, "addr"), id, verb, args, ANSWERS_WITHIN, &answer)
-	                    : -EHOSTUNREACH;
+	const int rc =
+		dial ? ask(c->ask, id, server->addr, id, verb, args, ANSWERS_WITHIN, &answer) : -EHOSTUNREACH;
 
-	if ((rc != -EHOSTUNREACH && rc != -EPERM) || !is_of(server, "access") || !ctl_server_runs(server))
+	if ((rc != -EHOSTUNREACH && rc != -EPERM) || !is_of(server, SERVER_ACCESS) || !server_runs(server))
 		return answer_or_null(c, rc, answer);
 	json_decref(answer);
 	return ctl_ask_relayed(c, id, verb, args);
 }
 
-json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args)
+json_t *ctl_ask_server(struct ctl *c, const struct status_server *server, const char *verb, json_t *args)
 {
 	return ask_one(c, server, true, verb, args);
 }
 
 /* Connects to all of them at once, and does not ask those that are not connected soon. A server without a
  * session may answer all the same. */
-static void connect_all(struct ctl *c, const json_t *servers, const char *kind)
+static void connect_all(struct ctl *c, const struct server_list *servers, enum server_kind kind)
 {
 	const bool tls = c->keys && c->keys->ring.cert.len > 0;
 	nsec_t until = clock_boottime() + (tls ? CONNECTED_WITHIN_TLS : CONNECTED_WITHIN);
 	bool waits = true;
-	json_t *s;
-	size_t i;
 
-	json_array_foreach(servers, i, s)
+	FOR_EACH_IN(s, servers)
 		if (is_of(s, kind))
-			ask_connect(c->ask, (server_id_t)ctl_number(s, "id"), ctl_text(s, "addr"));
+			ask_connect(c->ask, s->id, s->addr);
 	while (waits && clock_boottime() < until) {
 		waits = false;
-		json_array_foreach(servers, i, s)
-			waits |= is_of(s, kind) && !ask_connected(c->ask, (server_id_t)ctl_number(s, "id"));
+		FOR_EACH_IN(s, servers)
+			waits |= is_of(s, kind) && !ask_connected(c->ask, s->id);
 		if (waits)
 			ask_pause(c->ask, PAUSE);
 	}
 }
 
-void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const char *verb, json_t *args,
-                 void (*each)(struct ctl *c, const json_t *server, json_t *answer, void *ctx), void *ctx)
+void ctl_ask_all(struct ctl *c, const struct server_list *servers, enum server_kind kind, const char *verb,
+                 json_t *args,
+                 void (*each)(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx),
+                 void *ctx)
 {
-	json_t *s;
-	size_t i;
-
 	connect_all(c, servers, kind);
-	json_array_foreach(servers, i, s) {
+	FOR_EACH_IN(s, servers) {
 		if (!is_of(s, kind))
 			continue;
-		bool there = ask_connected(c->ask, (server_id_t)ctl_number(s, "id"));
+		bool there = ask_connected(c->ask, s->id);
 		json_t *answer = ask_one(c, s, there, verb, args);
 
 		each(c, s, answer, ctx);
@@ -102,54 +101,40 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 	}
 }
 
-static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void add_release(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
 {
 	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
 	                                   "unreached_hints", "keeper", "tls", "http_any_name"};
-	json_t *status = ctx, *s;
-	size_t i;
+	struct cluster_status *status = ctx;
+	struct status_server *s = status_find(status, server->id);
 
-	(void)c;
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		if (s != server || !answer)
-			continue;
-		json_object_set_new(s, "level_known", json_integer(WIRE_LEVEL_OLDEST)); /* 0.1.0 does not say */
-		for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
-			if (json_object_get(answer, keys[k]))
-				json_object_set(s, keys[k], json_object_get(answer, keys[k]));
-		json_object_set(s, "site_configured", json_object_get(answer, "site"));
-	}
-	if (json_is_true(json_object_get(answer, "old_program")))
-		json_array_append(json_object_get(status, "old_programs"), json_object_get(server, "id"));
+	if (!answer)
+		return;
+	STATUS_SET(s, level_known, WIRE_LEVEL_OLDEST); /* 0.1.0 does not say */
+	for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
+		server_take(s, keys[k], json_incref(json_object_get(answer, keys[k])));
+	server_take(s, "site_configured", json_incref(json_object_get(answer, "site")));
+	if (s->old_program)
+		json_array_append_new(status_section(status, "old_programs"), json_integer(s->id));
 }
 
-void ctl_add_releases(struct ctl *c, json_t *status)
+void ctl_add_releases(struct ctl *c, struct cluster_status *status)
 {
-	json_t *running = json_array(), *s;
-	size_t i;
+	struct server_list running = {0};
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (ctl_server_runs(s))
-			json_array_append(running, s);
-	json_object_set_new(status, "old_programs", json_array());
-	if (!json_object_get(status, "level"))
-		json_object_set_new(status, "level", json_integer(WIRE_LEVEL_OLDEST));
-	ctl_ask_all(c, running, NULL, "stats", NULL, add_release, status);
-	json_decref(running);
+	FOR_EACH_IN(s, &status->servers)
+		if (server_runs(s))
+			LIST_ADD(&running, s);
+	json_object_set_new(status->other, "old_programs", json_array());
+	if (!status->has.level)
+		STATUS_SET(status, level, WIRE_LEVEL_OLDEST);
+	ctl_ask_all(c, &running, 0, "stats", NULL, add_release, status);
+	mem_free(running.at);
 }
 
-bool ctl_server_runs(const json_t *server)
-{
-	const char *state = ctl_text(server, "state");
-
-	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 ||
-	       (strcmp(state, "drained") == 0 && ctl_number(server, "total") > 0);
-}
-
-const char *ctl_release_text(const json_t *server)
+const char *ctl_release_text(const char *version, const char *commit)
 {
 	static char text[80];
-	const char *version = ctl_text(server, "version"), *commit = ctl_text(server, "commit");
 
 	snprintf(text, sizeof(text), *commit ? "%.30s (%.30s)" : "%.30s", *version ? version : "?", commit);
 	return text;

@@ -188,13 +188,13 @@ json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
 	return best;
 }
 
-json_t *ctl_get_status(struct ctl *c)
+struct cluster_status *ctl_get_status(struct ctl *c)
 {
 	json_t *status = NULL;
 	int rc = ctl_ask_leader(c, "status", NULL, &status);
 
 	if (rc == 0)
-		return status;
+		return status_from_json(status);
 	if (rc == -EREMOTEIO)
 		fprintf(stderr, "distcloud: status: %s\n", ctl_text(status, "error"));
 	json_decref(status);

@@ -20,18 +20,18 @@ json_t *ctl_get_certs(struct ctl *c)
 /* --- one server --- */
 
 struct member {
-	json_t *entry;
+	struct status_server *entry;
 	const char *name, *host_name;
 	char host[ADDR_TEXT_MAX];
 	size_t machine; /* the index of one of its members */
 };
 
-static void host_of(const json_t *server, char out[ADDR_TEXT_MAX])
+static void host_of(const struct status_server *server, char out[ADDR_TEXT_MAX])
 {
 	char host[ADDR_TEXT_MAX];
 	uint16_t port;
 
-	if (config_split_address(ctl_text(server, "addr"), host, sizeof(host), &port) < 0)
+	if (config_split_address(server->addr, host, sizeof(host), &port) < 0)
 		host[0] = '\0';
 	config_plain_host(host, out);
 }
@@ -47,9 +47,9 @@ static const json_t *find_id(const json_t *list, uint64_t id)
 	return NULL;
 }
 
-static uint64_t id_range(const json_t *o)
+static uint64_t id_range(server_id_t id)
 {
-	return ctl_number(o, "id") % MACHINE_IDS_AGAIN / IDS_OF_MACHINE;
+	return id % MACHINE_IDS_AGAIN / IDS_OF_MACHINE;
 }
 
 static bool same_text(const char *a, const char *b)
@@ -59,7 +59,7 @@ static bool same_text(const char *a, const char *b)
 
 static bool same_site(const struct member *a, const struct member *b)
 {
-	return ctl_is(a->entry, "site", ctl_text(b->entry, "site"));
+	return strcmp(a->entry->site, b->entry->site) == 0;
 }
 
 /* --- grouping --- */
@@ -67,9 +67,9 @@ static bool same_site(const struct member *a, const struct member *b)
 /* Only core servers are sure to have the name of [machine]. The others may go by their host name. */
 static void take_name_of_core(struct member *m, const struct member *all, size_t n)
 {
-	for (const struct member *core = all; core < all + n && !ctl_is(m->entry, "kind", "core"); core++)
-		if (ctl_is(core->entry, "kind", "core") && same_site(core, m) && core->name[0] &&
-		    id_range(core->entry) == id_range(m->entry) &&
+	for (const struct member *core = all; core < all + n && m->entry->kind != SERVER_CORE; core++)
+		if (core->entry->kind == SERVER_CORE && same_site(core, m) && core->name[0] &&
+		    id_range(core->entry->id) == id_range(m->entry->id) &&
 		    (same_text(core->host, m->host) || same_text(core->name, m->name) ||
 		     same_text(core->host_name, m->host_name))) {
 			const bool nearest = same_text(core->host, m->host) || same_text(core->name, m->name);
@@ -84,8 +84,7 @@ static bool share_a_port(const struct member *all, size_t n, size_t one, size_t 
 {
 	for (const struct member *a = all; a < all + n; a++)
 		for (const struct member *b = all; a->machine == one && b < all + n; b++)
-			if (b->machine == other &&
-			    same_text(ctl_text(a->entry, "addr"), ctl_text(b->entry, "addr")))
+			if (b->machine == other && same_text(a->entry->addr, b->entry->addr))
 				return true;
 	return false;
 }
@@ -96,7 +95,8 @@ static bool belong_together(const struct member *a, const struct member *b, bool
 
 	if (!same_site(a, b) || (a->name[0] && b->name[0] && !same_name))
 		return false;
-	return by_ids ? id_range(a->entry) == id_range(b->entry) && (same_name || same_host) : same_host;
+	return by_ids ? id_range(a->entry->id) == id_range(b->entry->id) && (same_name || same_host)
+	              : same_host;
 }
 
 /* First by the ids that join gives. Then by address, for ids that an administrator has chosen. */
@@ -115,35 +115,33 @@ static void unite(struct member *all, size_t n, bool by_ids)
 	}
 }
 
-static json_t *machine_json(const struct member *all, size_t n, size_t index)
+static struct machine *machine_new(const struct member *all, size_t n, size_t index)
 {
-	const char *name = "", *host_name = "";
-	json_t *servers = json_array();
+	struct machine *machine = mem_new(sizeof(*machine));
 
+	*machine = (struct machine){.name = "", .host_name = "", .site = all[index].entry->site};
 	for (const struct member *m = all; m < all + n; m++) {
 		if (m->machine != index)
 			continue;
-		json_array_append(servers, m->entry);
-		name = name[0] ? name : m->name;
-		host_name = host_name[0] ? host_name : m->host_name;
+		LIST_ADD(&machine->servers, m->entry);
+		machine->name = machine->name[0] ? machine->name : m->name;
+		machine->host_name = machine->host_name[0] ? machine->host_name : m->host_name;
 	}
-	return json_pack("{s:s, s:s, s:s, s:o}", "name", name, "host_name", host_name, "site",
-	                 ctl_text(all[index].entry, "site"), "servers", servers);
+	return machine;
 }
 
-json_t *machines_of(const json_t *status, const json_t *certs)
+struct machine_list machines_of(const struct cluster_status *status, const json_t *certs)
 {
-	const json_t *servers = json_object_get(status, "servers");
-	const size_t n = json_array_size(servers);
+	const size_t n = status ? status->servers.n : 0;
 	struct member *all = mem_new_array(n + 1, sizeof(*all));
-	json_t *machines = json_array();
+	struct machine_list machines = {0};
 
 	for (size_t i = 0; i < n; i++) {
 		struct member *m = &all[i];
 
-		m->entry = json_array_get(servers, i);
-		m->host_name = ctl_text(find_id(certs, ctl_number(m->entry, "id")), "machine");
-		m->name = ctl_text(m->entry, *ctl_text(m->entry, "machine") ? "machine" : "host");
+		m->entry = status->servers.at[i];
+		m->host_name = ctl_text(find_id(certs, m->entry->id), "machine");
+		m->name = *m->entry->machine ? m->entry->machine : m->entry->host;
 		m->name = m->name[0] ? m->name : m->host_name;
 		m->machine = i;
 		host_of(m->entry, m->host);
@@ -154,16 +152,25 @@ json_t *machines_of(const json_t *status, const json_t *certs)
 	unite(all, n, false);
 	for (size_t i = 0; i < n; i++)
 		if (all[i].machine == i)
-			json_array_append_new(machines, machine_json(all, n, i));
+			LIST_ADD(&machines, machine_new(all, n, i));
 	mem_free(all);
 	return machines;
 }
 
+void machines_free(struct machine_list *machines)
+{
+	FOR_EACH_IN(machine, machines) {
+		mem_free(machine->servers.at);
+		mem_free(machine);
+	}
+	mem_free(machines->at);
+}
+
 /* --- finding one --- */
 
-static bool has_name(const json_t *machine, const char *name)
+static bool has_name(const struct machine *machine, const char *name)
 {
-	return strcasecmp(ctl_text(machine, "name"), name) == 0;
+	return strcasecmp(machine->name, name) == 0;
 }
 
 static bool is_called(const char *full, const char *name)
@@ -173,46 +180,42 @@ static bool is_called(const char *full, const char *name)
 	return strncasecmp(full, name, len) == 0 && (full[len] == '\0' || full[len] == '.');
 }
 
-static bool has_host(const json_t *machine, const char *name)
+static bool has_host(const struct machine *machine, const char *name)
 {
 	char host[ADDR_TEXT_MAX], wanted[ADDR_TEXT_MAX];
-	const json_t *server;
-	size_t i;
 
 	config_plain_host(name, wanted);
-	json_array_foreach(json_object_get(machine, "servers"), i, server) {
+	FOR_EACH_IN(server, &machine->servers) {
 		host_of(server, host);
 		if (strcasecmp(host, wanted) == 0)
 			return true;
 	}
-	return is_called(ctl_text(machine, "name"), name) || is_called(ctl_text(machine, "host_name"), name);
+	return is_called(machine->name, name) || is_called(machine->host_name, name);
 }
 
-json_t *machines_called(const json_t *machines, const char *name)
+struct machine_list machines_called(const struct machine_list *machines, const char *name)
 {
-	json_t *found = json_array(), *machine;
-	size_t i;
+	struct machine_list found = {0};
 
-	for (unsigned pass = 0; pass < 2 && name[0] && json_array_size(found) == 0; pass++)
-		json_array_foreach(machines, i, machine)
+	for (unsigned pass = 0; pass < 2 && name[0] && found.n == 0; pass++)
+		FOR_EACH_IN(machine, machines)
 			if (pass == 0 ? has_name(machine, name) : has_host(machine, name))
-				json_array_append(found, machine);
+				LIST_ADD(&found, machine);
 	return found;
 }
 
-json_t *machine_with(const json_t *machines, const json_t *certs, server_id_t id)
+const struct machine *machine_with(const struct machine_list *machines, const json_t *certs, server_id_t id)
 {
-	const json_t *cert = find_id(certs, id), *server;
-	json_t *machine, *former = NULL;
-	size_t i, k;
+	const json_t *cert = find_id(certs, id);
+	const struct machine *former = NULL;
 
-	json_array_foreach(machines, i, machine) {
-		if (find_id(json_object_get(machine, "servers"), id))
+	FOR_EACH_IN(machine, machines) {
+		if (servers_find(&machine->servers, id))
 			return machine;
-		json_array_foreach(json_object_get(machine, "servers"), k, server)
+		FOR_EACH_IN(server, &machine->servers)
 			if (cert && ctl_number(cert, "kind") != SERVER_ADMIN &&
-			    id_range(server) == id_range(cert) &&
-			    same_text(ctl_text(machine, "host_name"), ctl_text(cert, "machine")))
+			    id_range(server->id) == id_range(id) &&
+			    same_text(machine->host_name, ctl_text(cert, "machine")))
 				former = machine;
 	}
 	return former;
@@ -220,26 +223,24 @@ json_t *machine_with(const json_t *machines, const json_t *certs, server_id_t id
 
 /* --- words --- */
 
-const char *machine_label(const json_t *machine)
+const char *machine_label(const struct machine *m)
 {
 	static char host[ADDR_TEXT_MAX];
 
-	host_of(json_array_get(json_object_get(machine, "servers"), 0), host);
-	return *ctl_text(machine, "name") ? ctl_text(machine, "name") : host;
+	host_of(m->servers.at[0], host);
+	return *m->name ? m->name : host;
 }
 
-char *machine_list_servers(const json_t *servers)
+char *machine_list_servers(const struct server_list *servers)
 {
 	char *text = mem_printf("%s", ""), *before;
-	const json_t *server;
-	size_t i;
 
-	json_array_foreach(servers, i, server) {
-		const char *joint = i == 0 ? "" : i + 1 < json_array_size(servers) ? ", " : " and ";
+	for (size_t i = 0; i < servers->n; i++) {
+		const char *joint = i == 0 ? "" : i + 1 < servers->n ? ", " : " and ";
 
 		before = text;
-		text = mem_printf("%s%s%s server %" PRIu64, before, joint, ctl_text(server, "kind"),
-		                  ctl_number(server, "id"));
+		text = mem_printf("%s%s%s server %" PRIu32, before, joint, server_kind_text(servers->at[i]),
+		                  servers->at[i]->id);
 		mem_free(before);
 	}
 	return text;

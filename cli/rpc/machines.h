@@ -1,7 +1,5 @@
 /* Which servers are one machine. The cluster knows only servers, so this follows from their names, ids and
- * addresses. Machines from one image share a host name, and a reinstalled one has its predecessor's address.
- *
- * A machine is {"name": "" if unknown, "host_name": in certificates, "site", "servers": [of the status]}. */
+ * addresses. Machines from one image share a host name, and a reinstalled one has its predecessor's address. */
 #pragma once
 
 #include "cli/rpc/rpc.h"
@@ -12,13 +10,24 @@
 /* The leader's answer to "certs"; an empty object if its level has none. NULL, with a message: no leader. */
 json_t *ctl_get_certs(struct ctl *c);
 
-/* These return new arrays. `certs`: the list in the answer above, or NULL. */
-json_t *machines_of(const json_t *status, const json_t *certs);
-json_t *machines_called(const json_t *machines, const char *name); /* or with that address */
+struct machine {
+	const char *name;      /* "" if it is unknown */
+	const char *host_name; /* in certificates */
+	const char *site;
+	struct server_list servers; /* never empty */
+};
+
+DEFINE_LIST(machine_list, struct machine);
+
+/* `certs`: the list in the answer above, or NULL. The machines point into it, and into the status. */
+struct machine_list machines_of(const struct cluster_status *status, const json_t *certs);
+void machines_free(struct machine_list *machines);
+/* Some of them, also those with that address; mem_free() only its `at`. */
+struct machine_list machines_called(const struct machine_list *machines, const char *name);
 
 /* The machine of a server, also of one of which only a certificate is left. NULL: none. */
-json_t *machine_with(const json_t *machines, const json_t *certs, server_id_t id);
-const char *machine_label(const json_t *machine); /* its name, or else its address; until the next call */
+const struct machine *machine_with(const struct machine_list *machines, const json_t *certs, server_id_t id);
+const char *machine_label(const struct machine *m); /* its name, or else its address; until the next call */
 /* "core server 11, core server 12 and hint server 18"; mem_free() it. */
-char *machine_list_servers(const json_t *servers);
+char *machine_list_servers(const struct server_list *servers);
 server_id_t machine_parse_id(const char *text); /* 0: it is no server's number */

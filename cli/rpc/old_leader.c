@@ -3,6 +3,7 @@
  * before has lapsed, even if the new one has an empty disk. */
 #include "cli/rpc/rpc.h"
 
+#include "common/base/mem.h"
 #include "common/server/admin.h"
 
 #include <stdlib.h>
@@ -10,82 +11,83 @@
 #define REMEDY "see the manual's table of problems; a leader of 0.2.0 names the remedy"
 
 /* It has its problems only in the text of "health", each beginning with its server if it has one. */
-static json_t *problems_from_text(const char *health)
+static void problems_from_text(struct cluster_status *status)
 {
 	const size_t head = strlen(HEALTH_DEGRADED);
-	json_t *list = json_array();
-	const char *p = strncmp(health, HEALTH_DEGRADED, head) == 0 ? health + head : NULL;
+	const char *p = strncmp(status->health, HEALTH_DEGRADED, head) == 0 ? status->health + head : NULL;
 
+	LIST_BEGIN(&status->problems);
 	while (p) {
 		const char *end = strstr(p, "; "), *space = strchr(p, ' ');
 		const bool named = space && strncmp(space, " server ", 8) == 0;
-		const char *about = !named ? "data" : *p == 'h' ? "votes" : *p == 'a' ? "access" : "data";
-		const json_int_t server = named ? (json_int_t)strtoul(space + 8, NULL, 10) : 0;
+		char *text = mem_printf("%.*s", (int)(end ? (size_t)(end - p) : strlen(p)), p);
+		struct status_problem *one = status_new_problem(status);
 
-		json_array_append_new(list, json_pack("{s:s%, s:s, s:I, s:s}", "text", p,
-		                                      end ? (size_t)(end - p) : strlen(p), "about", about,
-		                                      "server", server, "remedy", REMEDY));
+		STATUS_SET_TEXT(status, one, text, text);
+		STATUS_SET(one, remedy, REMEDY);
+		STATUS_SET(one, server, named ? (server_id_t)strtoul(space + 8, NULL, 10) : 0);
+		STATUS_SET(one, about,
+		           !named      ? ABOUT_DATA
+		           : *p == 'h' ? ABOUT_VOTES
+		           : *p == 'a' ? ABOUT_ACCESS
+		                       : ABOUT_DATA);
+		LIST_ADD(&status->problems, one);
+		mem_free(text);
 		p = end ? end + 2 : NULL;
 	}
-	return list;
 }
 
-static void add_checks(json_t *status)
+static void add_checks(struct cluster_status *status)
 {
-	json_t *checks = json_array(), *one;
-	size_t i;
+	LIST_BEGIN(&status->checks);
+	FOR_EACH_IN(one, &status->problems) {
+		const struct problem p = {PROBLEM_OLD_PROBLEM, .server = one->server, .detail = one->text,
+		                          .other = one->remedy};
+		struct status_problem *check = problem_check(status, &p);
 
-	json_array_foreach(json_object_get(status, "problems"), i, one) {
-		const struct problem p = {PROBLEM_OLD_PROBLEM, .server = (server_id_t)ctl_number(one, "server"),
-		                          .detail = ctl_text(one, "text"), .other = ctl_text(one, "remedy")};
-		json_t *check = problem_check(status, &p);
-
-		json_object_update_missing(one, check);
-		json_array_append_new(checks, check);
+		STATUS_SET(one, code, check->code);
+		STATUS_SET(one, severity, check->severity);
+		STATUS_SET(one, culprit, check->culprit);
+		LIST_ADD(&status->checks, check);
 	}
-	json_array_foreach(json_object_get(status, "warnings"), i, one) {
-		const struct problem p = {PROBLEM_OLD_WARNING, .detail = json_string_value(one)};
+	FOR_EACH_IN(text, &status->warnings) {
+		const struct problem p = {PROBLEM_OLD_WARNING, .detail = text};
 
-		json_array_append_new(checks, problem_check(status, &p));
+		LIST_ADD(&status->checks, problem_check(status, &p));
 	}
-	json_object_set_new(status, "checks", checks);
 }
 
-static bool is_named(const json_t *status, const json_t *server)
+static bool is_named(const struct cluster_status *status, const struct status_server *server)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (ctl_number(p, "server") == ctl_number(server, "id"))
+	FOR_EACH_IN(p, &status->problems)
+		if (p->server == server->id)
 			return true;
 	return false;
 }
 
-static void compare_session(struct ctl *c, const json_t *server, json_t *answer, void *status)
+static void compare_session(struct ctl *c, const struct status_server *server, json_t *answer, void *status)
 {
 	const json_t *session = json_object_get(answer, "session");
 
 	(void)c;
-	if (strcmp(ctl_text(server, "state"), "drained") == 0 || is_named(status, server))
+	if (server->state == SERVER_DRAINED || is_named(status, server))
 		return;
 	/* Where this machine cannot reach a core server, the leader's word stands. */
-	if (answer && (!json_is_true(json_object_get(session, "valid")) ||
-	               ctl_number(session, "id") != ctl_number(server, "session")))
-		PROBLEM_ADD(status, CORE_DOWN, .server = (server_id_t)ctl_number(server, "id"));
+	if (answer &&
+	    (!json_is_true(json_object_get(session, "valid")) || ctl_number(session, "id") != server->session))
+		PROBLEM_ADD(status, CORE_DOWN, .server = server->id);
 }
 
-void ctl_complete_problems(struct ctl *c, json_t *status)
+void ctl_complete_problems(struct ctl *c, struct cluster_status *status)
 {
-	const bool listed = json_object_get(status, "problems");
+	const bool listed = status->problems.at != NULL;
 
 	if (!listed)
-		json_object_set_new(status, "problems", problems_from_text(ctl_text(status, "health")));
-	if (!json_object_get(status, "checks"))
+		problems_from_text(status);
+	if (!status->checks.at)
 		add_checks(status);
 	if (!listed)
-		ctl_ask_all(c, json_object_get(status, "servers"), "core", "stats", NULL, compare_session,
-		            status);
+		ctl_ask_all(c, &status->servers, SERVER_CORE, "stats", NULL, compare_session, status);
 }
 
 /* The refusals of 0.1.0 and 0.2.0 have no code. */

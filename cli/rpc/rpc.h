@@ -14,24 +14,26 @@ MUST_CHECK int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, jso
 /* The answer of a hint server that hears a leader, or else of any; NULL, with a message, if there is none. */
 json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args);
 /* The answer of one server, by its entry in the status; NULL: none. */
-json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args);
+json_t *ctl_ask_server(struct ctl *c, const struct status_server *server, const char *verb, json_t *args);
 /* Asks through a hint server, since an access server may be behind NAT. NULL: no answer. */
 json_t *ctl_ask_relayed(struct ctl *c, server_id_t id, const char *verb, json_t *args);
-/* Calls each(server, its answer or NULL) for every server of this kind in the status' list; kind NULL: any. */
-void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const char *verb, json_t *args,
-                 void (*each)(struct ctl *c, const json_t *server, json_t *answer, void *ctx), void *ctx);
-/* The leader's status; NULL, with a message, if there is none. */
-json_t *ctl_get_status(struct ctl *c);
+/* Calls each(server, its answer or NULL) for every server of this kind in the list; kind 0: any. */
+void ctl_ask_all(struct ctl *c, const struct server_list *servers, enum server_kind kind, const char *verb,
+                 json_t *args,
+                 void (*each)(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx),
+                 void *ctx);
+/* The leader's status; NULL, with a message, if there is none. status_free() it. */
+struct cluster_status *ctl_get_status(struct ctl *c);
 
 /* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",
  * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
  * replaced meanwhile. */
-void ctl_add_releases(struct ctl *c, json_t *status);
-/* If the leader is of an earlier release, adds the lists of problems.h that it lacks, and corrects "health". */
-void ctl_complete_problems(struct ctl *c, json_t *status);
+void ctl_add_releases(struct ctl *c, struct cluster_status *status);
+/* If the leader is of an earlier release, adds the lists of problems that it lacks, and corrects its health. */
+void ctl_complete_problems(struct ctl *c, struct cluster_status *status);
 bool ctl_lacks_verb(const json_t *refusal);          /* the server does not know the verb; NULL: false */
-bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
-const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
+/* "0.2.0 (1a2b3c4)", until the next call. */
+const char *ctl_release_text(const char *version, const char *commit);
 
 /* --- escape.c --- */
 /* Escapes all strings of a server's answer (common/base/text.h), unless JSON is to be printed. The functions

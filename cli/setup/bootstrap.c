@@ -78,13 +78,13 @@ static bool has_ca(struct setup *s)
 static bool start(struct setup *s)
 {
 	const bool certified = keyring_has_valid_cert(&s->ctl.keys->ring);
-	json_t *status;
+	struct cluster_status *status;
 
 	if (!certified)
 		ctl_borrow_ca_key(&s->ctl);
 	if (!install_start(s, true) || !install_start(s, false) || !(status = install_wait(s)))
 		return false;
-	json_decref(status);
+	status_free(status);
 	return has_ca(s) && (certified || ctl_issue_admin(&s->ctl));
 }
 

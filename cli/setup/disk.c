@@ -45,7 +45,7 @@ enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work
 	    ownership_check(&w->s->ctl, w->status) && (w->certs = ctl_get_certs(&w->s->ctl)))
 		code = work(w);
 	json_decref(w->certs);
-	json_decref(w->status);
+	status_free(w->status);
 	if (w->s)
 		setup_close(w->s);
 	mem_free(w);
@@ -71,9 +71,9 @@ bool disk_find(const struct setup *s, const char *which, struct disk *out)
 	return false;
 }
 
-const json_t *disk_entry(const json_t *status, const struct disk *d)
+const struct status_server *disk_entry(const struct cluster_status *status, const struct disk *d)
 {
-	return ctl_entry(json_object_get(status, "servers"), d->server.id);
+	return status_find(status, d->server.id);
 }
 
 /* --- the directory --- */
@@ -109,8 +109,7 @@ void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
 		const struct config *other = s->config.here[i].kind == SERVER_CORE ? setup_server(s, i) : NULL;
 
 		/* The disk of a server that is down may hang. */
-		if (!other || other->id == d->server.id ||
-		    !ctl_server_runs(ctl_entry(json_object_get(w->status, "servers"), other->id)) ||
+		if (!other || other->id == d->server.id || !server_runs(status_find(w->status, other->id)) ||
 		    !files_share_device(dir, other->directory))
 			continue;
 		setup_say(s, "warning: %s is on the same file system as %s. Is the disk mounted?", dir,
@@ -186,12 +185,12 @@ static bool certify(struct disk_work *w)
 }
 
 /* For a moment the leader may still show the session of the disk before it. */
-static bool is_heard(struct ctl *c, const struct config *server, const json_t *entry)
+static bool is_heard(struct ctl *c, const struct config *server, const struct status_server *entry)
 {
-	json_t *stats = ctl_server_runs(entry) ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
+	json_t *stats = server_runs(entry) ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
 	const json_t *session = json_object_get(stats, "session");
-	const bool heard = json_is_true(json_object_get(session, "valid")) &&
-	                   ctl_number(session, "id") == ctl_number(entry, "session");
+	const bool heard =
+		json_is_true(json_object_get(session, "valid")) && ctl_number(session, "id") == entry->session;
 
 	json_decref(stats);
 	return heard;
@@ -201,7 +200,7 @@ bool disk_start(struct disk_work *w)
 {
 	const struct disk *d = &w->disk;
 	struct setup *s = w->s;
-	json_t *status;
+	struct cluster_status *status;
 	nsec_t end;
 
 	if (!certify(w))
@@ -211,7 +210,7 @@ bool disk_start(struct disk_work *w)
 		return false;
 	end = clock_boottime() + s->ctl.timeout + UP_WITHIN;
 	while ((status = ctl_get_status(&s->ctl)) && !is_heard(&s->ctl, &d->server, disk_entry(status, d))) {
-		json_decref(status);
+		status_free(status);
 		if (clock_boottime() > end) {
 			(void)setup_fail("the cluster does not hear core server %" PRIu32, d->server.id);
 			service_say_log(s->path, d->name);
@@ -219,6 +218,6 @@ bool disk_start(struct disk_work *w)
 		}
 		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
 	}
-	json_decref(status);
+	status_free(status);
 	return status != NULL;
 }

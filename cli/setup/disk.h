@@ -17,7 +17,8 @@ struct disk {
 
 struct disk_work {
 	struct setup *s;
-	json_t *status, *certs; /* the leader's, at the start */
+	struct cluster_status *status; /* the leader's, at the start */
+	json_t *certs;          /* likewise */
 	struct disk disk;       /* the one that comes */
 	struct disk old;        /* the one that goes */
 };
@@ -27,7 +28,8 @@ struct disk_work {
 enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work *w));
 /* A core server of this machine, by its name, its id or its directory. False, silently, if there is none. */
 bool disk_find(const struct setup *s, const char *which, struct disk *out);
-const json_t *disk_entry(const json_t *status, const struct disk *d); /* NULL: the cluster does not list it */
+/* NULL: the cluster does not list it. */
+const struct status_server *disk_entry(const struct cluster_status *status, const struct disk *d);
 bool disk_is_formatted(const struct disk *d);
 bool disk_may_format(const struct disk *d, const char *otherwise); /* it has no data */
 void disk_warn_of_mount(const struct disk_work *w, const struct disk *d);

@@ -39,8 +39,7 @@ static bool has_own_place(const struct setup *s, const char *dir)
 static bool id_is_taken(const struct disk_work *w, server_id_t id)
 {
 	const struct config *c = &w->s->config;
-	bool taken = ctl_entry(json_object_get(w->status, "servers"), id) ||
-	             ctl_entry(json_object_get(w->certs, "certs"), id);
+	bool taken = status_find(w->status, id) || ctl_entry(json_object_get(w->certs, "certs"), id);
 
 	for (unsigned i = 0; i < c->servers; i++)
 		taken |= c->here[i].id == id;
@@ -130,7 +129,7 @@ bool disk_choose(struct disk_work *w, const char *dir)
 
 bool disk_is_in_use(const struct disk_work *w)
 {
-	return ctl_is(disk_entry(w->status, &w->disk), "state", "up") &&
+	return state_is_in_service(status_lookup(w->status, w->disk.server.id)->state) &&
 	       files_in_use(w->disk.server.directory);
 }
 
@@ -161,28 +160,27 @@ static bool others_reach_it(struct disk_work *w)
 	struct setup *s = w->s;
 	struct network_plan p = {
 		.cluster = s->config.cluster, .config_path = s->path, .keys = &s->ctl.keys->ring};
-	json_t *servers = json_array(), *others = json_pack("{s:o}", "servers", servers), *server;
+	struct server_list others = {0};
 	const int out = setup_divert(s);
 	struct report r;
 	bool good;
-	size_t i;
 
-	json_array_foreach(json_object_get(w->status, "servers"), i, server) {
+	FOR_EACH_IN(server, &w->status->servers) {
 		bool own = false;
 
 		for (unsigned k = 0; k < s->config.servers; k++)
-			own |= s->config.here[k].id == ctl_number(server, "id");
+			own |= s->config.here[k].id == server->id;
 		if (!own)
-			json_array_append(servers, server);
+			LIST_ADD(&others, server);
 	}
 	report_begin(&r, s->path, false);
 	network_plan_add_own(&p, &w->disk.server);
-	network_plan_add_status(&p, others);
+	network_plan_add_servers(&p, &others);
 	network_check(&p, &r);
 	good = report_end(&r) != CTL_FAILED;
 	setup_undivert(out);
 	network_plan_fini(&p);
-	json_decref(others);
+	mem_free(others.at);
 	return good || setup_fail("nothing is changed: mend that, and repeat this command");
 }
 

@@ -19,7 +19,7 @@ static bool is_only_site_of_project(struct disk_work *w, const char *site)
 	bool only = false;
 	size_t i;
 
-	if (!json_object_get(json_object_get(json_object_get(w->status, "safety"), "narrow_projects"), site))
+	if (!json_object_get(json_object_get(status_section(w->status, "safety"), "narrow_projects"), site))
 		return false;
 	only = ctl_ask_leader(&w->s->ctl, "project-list", NULL, &list) < 0;
 	json_array_foreach(json_object_get(list, "projects"), i, project) {
@@ -32,38 +32,33 @@ static bool is_only_site_of_project(struct disk_work *w, const char *site)
 	return only;
 }
 
-static bool is_unwell(const json_t *status, const json_t *server)
+static bool is_unwell(const struct cluster_status *status, const struct status_server *server)
 {
-	const json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if ((ctl_is(p, "about", "data") || ctl_is(p, "code", "disk-hangs")) &&
-		    ctl_number(p, "server") == ctl_number(server, "id"))
+	if (!server)
+		return true;
+	FOR_EACH_IN(p, &status->problems)
+		if ((p->about == ABOUT_DATA || p->code == PROBLEM_DISK_HANGS) && p->server == server->id)
 			return true;
-	return !ctl_server_runs(server);
+	return !server_runs(server);
 }
 
 /* A problem which says that some files have fewer copies than new ones get; NULL: none. */
-static const json_t *too_few_copies(const json_t *status)
+static const struct status_problem *too_few_copies(const struct cluster_status *status)
 {
-	const json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (ctl_is(p, "code", "files-growing") || ctl_is(p, "code", "files-uncounted") ||
-		    ctl_is(p, "code", "files-lost") || ctl_is(p, "code", "disk-refilling"))
+	FOR_EACH_IN(p, &status->problems)
+		if (p->code == PROBLEM_FILES_GROWING || p->code == PROBLEM_FILES_UNCOUNTED ||
+		    p->code == PROBLEM_FILES_LOST || p->code == PROBLEM_DISK_REFILLING)
 			return p;
 	return NULL;
 }
 
-static bool is_rebuilding(const json_t *status, const json_t *server)
+static bool is_rebuilding(const struct cluster_status *status, const struct status_server *server)
 {
 	const json_t *id;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "rebuilding"), i, id)
-		if ((uint64_t)json_integer_value(id) == ctl_number(server, "id"))
+	json_array_foreach(status_section(status, "rebuilding"), i, id)
+		if ((uint64_t)json_integer_value(id) == server->id)
 			return true;
 	return false;
 }
@@ -86,22 +81,20 @@ static void settle_rebuilding(struct disk_work *w)
 		json_decref(args);
 	} while (rc == 0 && after != 0);
 	if (rc == 0)
-		json_object_set(w->status, "rebuilding", ids);
+		json_object_set(w->status->other, "rebuilding", ids);
 	json_decref(ids);
 }
 
 /* A replica's other copies lie in other sites, unless there is only one. */
-static const json_t *other_core(const json_t *status, const json_t *own,
-                                bool (*fails)(const json_t *status, const json_t *server))
+static const struct status_server *
+other_core(const struct cluster_status *status, const struct status_server *own,
+           bool (*fails)(const struct cluster_status *status, const struct status_server *server))
 {
-	const bool one_site = ctl_number(json_object_get(status, "safety"), "sites") <= 1;
-	const json_t *server;
-	size_t i;
+	const bool one_site = status->sites <= 1;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (server != own && ctl_is(server, "kind", "core") && fails(status, server) &&
-		    !ctl_is(server, "state", "drained") &&
-		    (one_site || !ctl_is(server, "site", ctl_text(own, "site"))))
+	FOR_EACH_IN(server, &status->servers)
+		if (server != own && server_has_data(server) && fails(status, server) &&
+		    (one_site || strcmp(server->site, own->site) != 0))
 			return server;
 	return NULL;
 }
@@ -110,29 +103,32 @@ static const json_t *other_core(const json_t *status, const json_t *own,
  * NULL, or why the old one may have the last copy of something; mem_free() it. */
 static char *find_risk(struct disk_work *w)
 {
-	const json_t *safety = json_object_get(w->status, "safety"), *own = disk_entry(w->status, &w->disk);
-	const json_t *down = other_core(w->status, own, is_unwell), *few = too_few_copies(w->status);
-	const json_t *rebuilding = other_core(w->status, own, is_rebuilding);
-	const char *site = ctl_text(own, "site");
+	const json_t *safety = status_section(w->status, "safety");
+	const struct status_server *own = disk_entry(w->status, &w->disk), *down, *rebuilding;
+	const struct status_problem *few = too_few_copies(w->status);
+	const char *site;
 	char *why;
 
-	if (!own || ctl_is(own, "state", "drained"))
+	if (!own || own->state == SERVER_DRAINED)
 		return NULL;
-	if (ctl_number(safety, "copies") == 1)
+	site = own->site;
+	down = other_core(w->status, own, is_unwell);
+	rebuilding = other_core(w->status, own, is_rebuilding);
+	if (w->status->copies == 1)
 		return mem_printf("files have only one copy");
 	if (ctl_number(json_object_get(safety, "alone"), site) > 0)
 		return mem_printf("files depend on %s alone", site);
 	if (down)
-		return mem_printf("core server %" PRIu64 "%s does not serve either", ctl_number(down, "id"),
-		                  ctl_place(down));
+		return mem_printf("core server %" PRIu32 "%s does not serve either", down->id,
+		                  ctl_server_place(down));
 	if (rebuilding)
-		return mem_printf("the new disk of core server %" PRIu64 "%s is still being rebuilt",
-		                  ctl_number(rebuilding, "id"), ctl_place(rebuilding));
+		return mem_printf("the new disk of core server %" PRIu32 "%s is still being rebuilt",
+		                  rebuilding->id, ctl_server_place(rebuilding));
 	if (few)
-		return mem_printf("%s", ctl_text(few, "text"));
+		return mem_printf("%s", few->text);
 	if (is_only_site_of_project(w, site))
 		return mem_printf("a project stores its data in %s alone", site);
-	if (!ctl_server_runs(own))
+	if (!server_runs(own))
 		return NULL;
 	if (!ctl_may_stop(w->status, own, &why))
 		return why;
@@ -143,10 +139,10 @@ static char *find_risk(struct disk_work *w)
 /* A takeover is the smaller loss, so that is what this advises. */
 static bool has_no_last_commits(struct disk_work *w)
 {
-	json_t *own = json_pack("[O*]", disk_entry(w->status, &w->disk));
-	const uint64_t n = ctl_logs_only_on(w->status, own, "unrecovered");
+	struct server_list own = status_only(w->status, w->disk.server.id);
+	const uint64_t n = ctl_logs_only_on(w->status, &own, "unrecovered");
 
-	json_decref(own);
+	mem_free(own.at);
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
 	else if (n > 0)
@@ -162,7 +158,7 @@ static bool may_give_up_old(struct disk_work *w)
 {
 	char *risk;
 
-	if (json_array_size(json_object_get(w->status, "rebuilding")) > 0)
+	if (json_array_size(status_section(w->status, "rebuilding")) > 0)
 		settle_rebuilding(w);
 	risk = find_risk(w);
 	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
@@ -191,21 +187,21 @@ static bool end_old(const struct disk_work *w)
 /* --- in the same place --- */
 
 /* The first problem with data that the rebuild does not end, or else one that it does; NULL: none. */
-static const json_t *data_problem(const json_t *status, server_id_t id, bool *foreign)
+static const struct status_problem *data_problem(const struct cluster_status *status, server_id_t id,
+                                                 bool *foreign)
 {
-	const json_t *p, *own = NULL, *stall = setup_stall(status);
-	size_t i;
+	const struct status_problem *own = NULL, *stall = setup_stall(status);
 
-	json_array_foreach(json_object_get(status, "problems"), i, p) {
-		if (!ctl_is(p, "about", "data"))
+	FOR_EACH_IN(p, &status->problems) {
+		if (p->about != ABOUT_DATA)
 			continue;
-		*foreign = (ctl_number(p, "server") != 0 && ctl_number(p, "server") != id) ||
-		           ctl_is(p, "code", "pages-lost") || ctl_is(p, "code", "home-lost");
+		*foreign = (p->server != 0 && p->server != id) || p->code == PROBLEM_PAGES_LOST ||
+		           p->code == PROBLEM_HOME_LOST;
 		if (*foreign)
 			return p;
 		own = own ? own : p;
 	}
-	*foreign = stall || ctl_number(json_object_get(status, "files"), "lost") > 0;
+	*foreign = stall || status->files_lost > 0;
 	return own && stall ? stall : own;
 }
 
@@ -215,8 +211,8 @@ static enum ctl_exit watch_rebuild(struct disk_work *w)
 	struct setup *s = w->s;
 	struct setup_progress progress = {0};
 	nsec_t alone_until = clock_boottime();
-	const json_t *problem;
-	json_t *status;
+	const struct status_problem *problem;
+	struct cluster_status *status;
 	bool foreign;
 
 	while ((status = ctl_get_status(&s->ctl)) &&
@@ -226,15 +222,15 @@ static enum ctl_exit watch_rebuild(struct disk_work *w)
 			(void)setup_fail(
 				"the new disk is in use, and the cluster rebuilds what it can, but: %s; "
 				"see distcloud status",
-				ctl_text(problem, "text"));
-			json_decref(status);
+				problem->text);
+			status_free(status);
 			return CTL_DEGRADED;
 		}
-		setup_say_progress(s, &progress, "rebuilding: %s", ctl_text(problem, "text"));
-		json_decref(status);
+		setup_say_progress(s, &progress, "rebuilding: %s", problem->text);
+		status_free(status);
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	json_decref(status);
+	status_free(status);
 	return status ? CTL_OK : CTL_FAILED;
 }
 
@@ -304,13 +300,12 @@ static enum ctl_exit in_place(struct disk_work *w)
 
 /* In a small cluster the new disk has added a copy, which the drain takes away again. But where flushes wait
  * for a dead disk, the drain lets them go on without it, and the leader has to ask for that. */
-static bool costs_nothing(const struct disk_work *w, const json_t *old)
+static bool costs_nothing(const struct disk_work *w, const struct status_server *old)
 {
-	const json_t *safety = json_object_get(w->status, "safety");
-	const bool flushes_wait =
-		ctl_number(safety, "sites") == 2
-			? !ctl_is(json_object_get(safety, "policy"), "alone", "go-on")
-			: ctl_number(safety, "sites") == 1 && ctl_number(safety, "machines") == 2;
+	const json_t *safety = status_section(w->status, "safety");
+	const bool flushes_wait = w->status->sites == 2
+	                                  ? !ctl_is(json_object_get(safety, "policy"), "alone", "go-on")
+	                                  : w->status->sites == 1 && w->status->machines == 2;
 
 	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&
 	       !(flushes_wait && is_unwell(w->status, old));
@@ -320,18 +315,18 @@ static bool costs_nothing(const struct disk_work *w, const json_t *old)
 static bool retire_old(struct disk_work *w, bool *hangs)
 {
 	const struct disk *old = &w->old;
-	const json_t *entry = disk_entry(w->status, old);
-	json_t *servers = json_pack("[O*]", entry);
+	const struct status_server *entry = disk_entry(w->status, old);
+	struct server_list servers = status_only(w->status, old->server.id);
 	struct setup *s = w->s;
 	bool good;
 
 	setup_unlock(s);
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
-	good = retire_drain(s, servers, costs_nothing(w, entry)) && retire_wait(s, servers) && setup_lock(s);
+	good = retire_drain(s, &servers, costs_nothing(w, entry)) && retire_wait(s, &servers) && setup_lock(s);
 	*hangs = good && !end_old(w);
 	good = good && retire_revoke(s, w->certs, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
-	json_decref(servers);
+	mem_free(servers.at);
 	return good;
 }
 

@@ -187,27 +187,27 @@ bool install_start(struct setup *s, bool hints)
 	return true;
 }
 
-static const struct config_here *first_missing(const struct config *c, const json_t *status)
+static const struct config_here *first_missing(const struct config *c, const struct cluster_status *status)
 {
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {
-		const json_t *entry = ctl_entry(json_object_get(status, "servers"), here->id);
+		const struct status_server *entry = status_lookup(status, here->id);
 
 		/* Until a hint server has told its site, the leader goes by its address. */
-		if (!ctl_is(entry, "state", "up") || (here->kind == SERVER_HINT && c->machine_site[0] &&
-		                                       !ctl_is(entry, "site", c->machine_site)))
+		if (!state_is_in_service(entry->state) || (here->kind == SERVER_HINT && c->machine_site[0] &&
+		                                           strcmp(entry->site, c->machine_site) != 0))
 			return here;
 	}
 	return NULL;
 }
 
-json_t *install_wait(struct setup *s)
+struct cluster_status *install_wait(struct setup *s)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout + UP_WITHIN;
 	const struct config_here *missing;
-	json_t *status;
+	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && (missing = first_missing(&s->config, status))) {
-		json_decref(status);
+		status_free(status);
 		if (clock_boottime() > end) {
 			(void)setup_fail("the cluster does not hear %s server %" PRIu32,
 			                 config_kind_name(missing->kind), missing->id);

@@ -211,15 +211,13 @@ static bool enter(struct setup *s, struct joining *j)
 
 /* --- from then on --- */
 
-static void say_what_follows(const struct setup *s, const json_t *status)
+static void say_what_follows(const struct setup *s, const struct cluster_status *status)
 {
 	json_t *sites = json_object();
-	const json_t *server;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (ctl_is(server, "kind", "core") && !ctl_is(server, "state", "drained"))
-			json_object_set_new(sites, ctl_text(server, "site"), json_true());
+	FOR_EACH_IN(server, &status->servers)
+		if (server_has_data(server))
+			json_object_set_new(sites, server->site, json_true());
 	if (json_object_size(sites) == 2)
 		setup_say(s, "%s", ctl_two_sites_note);
 	json_decref(sites);
@@ -238,7 +236,7 @@ static uint64_t voter_without_key(struct setup *s)
 
 		if (json_is_true(json_object_get(tls, "ca_key")))
 			some = true;
-		else if ((tls || ctl_is(row, "server", "up")) && json_is_true(json_object_get(row, "vote")))
+		else if ((tls || cert_server_in_service(row)) && json_is_true(json_object_get(row, "vote")))
 			id = ctl_number(row, "id");
 	}
 	json_decref(view);
@@ -262,7 +260,7 @@ static enum ctl_exit finish(struct setup *s)
 {
 	const bool member = ctl_member_of(&s->ctl);
 	enum ctl_exit code = CTL_FAILED;
-	json_t *status = NULL;
+	struct cluster_status *status = NULL;
 
 	if (install_start(s, true) && (member || votes_enter(s)) && install_start(s, false) &&
 	    (status = install_wait(s)))
@@ -275,7 +273,7 @@ static enum ctl_exit finish(struct setup *s)
 		install_finish(s);
 	if (code == CTL_OK && !member)
 		remains_say(s);
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 
@@ -294,7 +292,7 @@ static bool is_same_cluster(const struct setup *s, const struct token *t)
 static bool is_no_clone(struct setup *s)
 {
 	bool runs = true, good;
-	json_t *status;
+	struct cluster_status *status;
 
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *server = setup_server(s, i);
@@ -303,7 +301,7 @@ static bool is_no_clone(struct setup *s)
 	}
 	status = runs ? NULL : ctl_get_status(&s->ctl);
 	good = !status || ownership_check(&s->ctl, status);
-	json_decref(status);
+	status_free(status);
 	return good;
 }
 

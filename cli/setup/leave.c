@@ -21,17 +21,22 @@
 	for (const struct config_here *here = (s)->config.here; here < (s)->config.here + (s)->config.servers; \
 	     here++)
 
-static bool is_own(const struct setup *s, const json_t *server)
+static bool is_own(const struct setup *s, server_id_t id)
 {
 	FOR_EACH_HERE(s, here)
-		if (here->id == ctl_number(server, "id"))
+		if (here->id == id)
 			return true;
 	return false;
 }
 
-static const json_t *entry_of(const json_t *status, const struct config_here *here)
+static bool goes(const struct setup *s, const struct status_vote *vote)
 {
-	return ctl_entry(json_object_get(status, "servers"), here->id);
+	return is_own(s, vote->id);
+}
+
+static const struct status_server *entry_of(const struct cluster_status *status, const struct config_here *here)
+{
+	return status_find(status, here->id);
 }
 
 /* --- what is against it --- */
@@ -108,26 +113,25 @@ static bool is_unused(struct setup *s)
 	return true;
 }
 
-static bool votes_can_go(const struct setup *s, const json_t *status)
+static bool votes_can_go(const struct setup *s, const struct cluster_status *status)
 {
-	const json_t *v, *silent = NULL;
+	const struct status_vote *silent = NULL;
 	bool votes_here = false, other = false;
-	size_t i;
 
-	if (ctl_number(status, "level") < LEVEL_VOTES)
+	if (status->level < LEVEL_VOTES)
 		return setup_fail("finish the upgrade first: see distcloud upgrade");
-	json_array_foreach(json_object_get(status, "votes"), i, v) {
-		const bool vote = json_is_true(json_object_get(v, "vote"));
-		const bool heard = json_is_true(json_object_get(v, "heard"));
+	FOR_EACH_IN(v, &status->votes) {
+		const bool vote = v->vote;
+		const bool heard = v->heard;
 
-		votes_here |= vote && is_own(s, v);
-		other |= heard && !is_own(s, v);
-		silent = vote && !heard && !is_own(s, v) ? v : silent;
+		votes_here |= vote && is_own(s, v->id);
+		other |= heard && !is_own(s, v->id);
+		silent = vote && !heard && !is_own(s, v->id) ? v : silent;
 	}
 	if (votes_here && silent)
-		return setup_fail("the majority needs this machine's vote while hint server %" PRIu64 " is not "
+		return setup_fail("the majority needs this machine's vote while hint server %" PRIu32 " is not "
 		                  "heard: bring that back first, or see distcloud vote remove",
-		                  ctl_number(silent, "id"));
+		                  silent->id);
 	return other ||
 	       setup_fail("no other machine with a hint server runs, so the cluster would end with this "
 	                  "one: add a machine first, with distcloud invite");
@@ -147,31 +151,31 @@ static bool order_drain(struct setup *s, server_id_t id, bool drain)
 	return reply != NULL;
 }
 
-static bool takes_data(const json_t *entry)
+static bool takes_data(const struct status_server *entry)
 {
-	return ctl_is(entry, "kind", "core") && !ctl_is(entry, "state", "draining") &&
-	       !ctl_is(entry, "state", "drained");
+	return entry && server_has_data(entry) && entry->state != SERVER_DRAINING;
 }
 
 /* All of them or none. */
-static bool begin_drains(struct setup *s, const json_t *status)
+static bool begin_drains(struct setup *s, const struct cluster_status *status)
 {
 	FOR_EACH_HERE(s, here) {
 		if (!takes_data(entry_of(status, here)) || order_drain(s, here->id, true))
 			continue;
 		for (const struct config_here *before = s->config.here; before < here; before++)
-			if (ctl_is(entry_of(status, before), "state", "up") && before->kind == SERVER_CORE)
+			if (state_is_in_service(status_lookup(status, before->id)->state) &&
+			    before->kind == SERVER_CORE)
 				(void)order_drain(s, before->id, false);
 		return setup_fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
 	}
 	return true;
 }
 
-static bool is_drained(const struct setup *s, const json_t *status)
+static bool is_drained(const struct setup *s, const struct cluster_status *status)
 {
 	FOR_EACH_HERE(s, here)
 		if (here->kind == SERVER_CORE && entry_of(status, here) &&
-		    !ctl_is(entry_of(status, here), "state", "drained"))
+		    entry_of(status, here)->state != SERVER_DRAINED)
 			return false;
 	return true;
 }
@@ -180,22 +184,22 @@ static bool is_drained(const struct setup *s, const json_t *status)
 static bool wait_for_drains(struct setup *s)
 {
 	nsec_t say_at = 0;
-	json_t *status;
+	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
-		const json_t *moves = json_object_get(status, "moves");
+		const json_t *moves = status_section(status, "moves");
 
 		if (clock_boottime() >= say_at && json_is_true(json_object_get(moves, "counted"))) {
 			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
-			          ctl_number(moves, "files_left"),
+			          status->files_to_move,
 			          ctl_number(moves, "files_stuck") ? ", and some cannot: see distcloud status"
 			                                           : "");
 			say_at = clock_boottime() + SAY_EVERY;
 		}
-		json_decref(status);
+		status_free(status);
 		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
 	}
-	json_decref(status);
+	status_free(status);
 	return status != NULL;
 }
 
@@ -240,12 +244,12 @@ static bool forget(struct setup *s, server_id_t id)
 
 static bool forget_all(struct setup *s)
 {
-	json_t *status = ctl_get_status(&s->ctl);
+	struct cluster_status *status = ctl_get_status(&s->ctl);
 	bool good = status != NULL;
 
 	FOR_EACH_HERE(s, here)
 		good = good && (!entry_of(status, here) || forget(s, here->id));
-	json_decref(status);
+	status_free(status);
 	return good;
 }
 
@@ -261,21 +265,21 @@ static enum ctl_exit withdraw_member(struct setup *s, bool *heard)
 	return (*heard || spare_keys(s)) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
 }
 
-static enum ctl_exit withdraw(struct setup *s, const json_t *status)
+static enum ctl_exit withdraw(struct setup *s, const struct cluster_status *status)
 {
 	enum ctl_exit code;
 	bool good;
 
 	if (!votes_can_go(s, status) || !is_unused(s))
 		return CTL_FAILED;
-	votes_warn_of_one(s, json_object_get(status, "votes"), is_own);
+	votes_warn_of_one(s, &status->votes, goes);
 	if (!begin_drains(s, status))
 		return CTL_FAILED;
 	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
 	             "their directories are emptied. If this is interrupted, repeat it");
 	if (!wait_for_drains(s) || !is_unused(s))
 		return CTL_FAILED;
-	code = votes_place(s, is_own);
+	code = votes_place(s, goes);
 	if (code != CTL_OK)
 		return code;
 	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
@@ -286,7 +290,7 @@ static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 /* --- a clone --- */
 
 /* What is erased must be a copy, so the cluster is asked once more when nothing runs here. */
-static enum ctl_exit drop_copies(struct setup *s, const json_t *status)
+static enum ctl_exit drop_copies(struct setup *s, const struct cluster_status *status)
 {
 	char why[OWNERSHIP_WHY_BYTES];
 
@@ -304,27 +308,25 @@ static enum ctl_exit drop_copies(struct setup *s, const json_t *status)
 /* No server has run on the directories of a draft. If the cluster knows one, the original has gone on. */
 static bool draft_is_own(struct setup *s, bool *heard)
 {
-	json_t *status = keyring_has_valid_cert(&s->ctl.keys->ring) ? ctl_get_status(&s->ctl) : NULL;
+	struct cluster_status *status =
+		keyring_has_valid_cert(&s->ctl.keys->ring) ? ctl_get_status(&s->ctl) : NULL;
 	bool own = true;
 
 	*heard = status != NULL;
 	FOR_EACH_HERE(s, here)
 	own &= !entry_of(status, here);
-	json_decref(status);
+	status_free(status);
 	return own;
 }
 
 /* --- the only machine --- */
 
-static bool is_alone(const struct setup *s, const json_t *status)
+static bool is_alone(const struct setup *s, const struct cluster_status *status)
 {
-	const json_t *server;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (!is_own(s, server))
+	FOR_EACH_IN(server, &status->servers)
+		if (!is_own(s, server->id))
 			return false;
-	return ctl_number(status, "level") >= LEVEL_VOTES;
+	return status->level >= LEVEL_VOTES;
 }
 
 /* Only a leader that has applied its whole log lists certificates. And a core server that it has not let in may
@@ -332,18 +334,20 @@ static bool is_alone(const struct setup *s, const json_t *status)
 static bool nothing_is_lost(struct setup *s)
 {
 	json_t *certs = ctl_cert_order(&s->ctl, "certs", NULL);
-	json_t *status = certs ? ctl_get_status(&s->ctl) : NULL;
+	struct cluster_status *status = certs ? ctl_get_status(&s->ctl) : NULL;
 	bool good = status && (is_alone(s, status) || setup_fail("another machine has just joined"));
 
-	if (good && ctl_number(json_object_get(status, "files"), "inodes") != 1)
+	if (good && status->inodes != 1)
 		good = setup_fail("the cluster would end with this machine, and its datastore is not empty: "
 		                  "add a machine first, with distcloud invite, or delete all files and "
 		                  "directories");
 	FOR_EACH_HERE(s, here)
-		if (good && here->kind == SERVER_CORE && !ctl_is(entry_of(status, here), "state", "up"))
+		if (good && here->kind == SERVER_CORE &&
+		    !state_is_in_service(status_lookup(status, here->id)->state))
 			good = setup_fail("the cluster would end with this machine, and core server %" PRIu32
-			                  " is not up, so it may have data: start it first", here->id);
-	json_decref(status);
+			                  " is not up, so it may have data: start it first",
+			                  here->id);
+	status_free(status);
 	json_decref(certs);
 	return good;
 }
@@ -425,7 +429,7 @@ static void revoke_keys(struct setup *s, bool heard)
  * leaves even where its server may be another's. */
 static enum ctl_exit end_membership(struct setup *s, bool *heard)
 {
-	json_t *status = ctl_get_status(&s->ctl);
+	struct cluster_status *status = ctl_get_status(&s->ctl);
 	char why[OWNERSHIP_WHY_BYTES];
 	const enum ownership owned = status ? ownership_of_machine(&s->ctl, status, why) : OWNED_UNSURE;
 	enum ctl_exit code = CTL_FAILED;
@@ -440,7 +444,7 @@ static enum ctl_exit end_membership(struct setup *s, bool *heard)
 		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
 	else if (status)
 		(void)setup_fail("nothing is changed: %s", why);
-	json_decref(status);
+	status_free(status);
 	return code;
 }
 

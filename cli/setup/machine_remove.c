@@ -11,8 +11,11 @@
 struct removal {
 	struct setup s;
 	const char *given;
-	json_t *status, *certs, *machines;
-	const json_t *machine, *servers;
+	struct cluster_status *status;
+	json_t *certs;
+	struct machine_list machines;
+	const struct machine *machine;
+	const struct server_list *servers;
 	json_t *admins;     /* certificates of its command */
 	bool admins_unsure; /* they may be those of another machine with that host name */
 };
@@ -41,21 +44,17 @@ static bool is_here(const struct removal *r, server_id_t id)
 
 /* --- which machine --- */
 
-static void say_candidates(const struct removal *r, const json_t *found)
+static void say_candidates(const struct removal *r, const struct machine_list *found)
 {
-	const json_t *machine;
-	size_t i;
-
 	(void)setup_fail("%zu machines are called %s. Name the one that is meant by the number of one of its "
 	                 "servers:",
-	                 json_array_size(found), ctl_shown(r->given));
-	json_array_foreach(found, i, machine) {
-		const json_t *servers = json_object_get(machine, "servers"),
-			     *first = json_array_get(servers, 0);
-		char *list = machine_list_servers(servers);
+	                 found->n, ctl_shown(r->given));
+	FOR_EACH_IN(machine, found) {
+		const struct status_server *first = machine->servers.at[0];
+		char *list = machine_list_servers(&machine->servers);
 
-		fprintf(stderr, "  in %s, at %s, %s: %s\n", ctl_text(machine, "site"), ctl_text(first, "addr"),
-		        ctl_server_runs(first) ? "running" : "not heard", list);
+		fprintf(stderr, "  in %s, at %s, %s: %s\n", machine->site, first->addr,
+		        server_runs(first) ? "running" : "not heard", list);
 		mem_free(list);
 	}
 }
@@ -63,16 +62,14 @@ static void say_candidates(const struct removal *r, const json_t *found)
 static bool find_machine(struct removal *r)
 {
 	const server_id_t id = machine_parse_id(r->given);
-	json_t *found = machines_called(r->machines, r->given);
-	const size_t n = json_array_size(found);
+	struct machine_list found = machines_called(&r->machines, r->given);
+	const size_t n = found.n;
 
 	if (n > 1)
-		say_candidates(r, found);
-	r->machine = n == 0 && id ? machine_with(r->machines, cert_list(r), id)
-	             : n == 1     ? json_array_get(found, 0)
-	                          : NULL;
-	r->servers = json_object_get(r->machine, "servers");
-	json_decref(found);
+		say_candidates(r, &found);
+	r->machine = n == 0 && id ? machine_with(&r->machines, cert_list(r), id) : n == 1 ? found.at[0] : NULL;
+	r->servers = r->machine ? &r->machine->servers : NULL;
+	mem_free(found.at);
 	if (!r->machine && n == 0)
 		(void)setup_fail(
 			"the cluster has no machine %s, or it is removed already; see distcloud server "
@@ -84,17 +81,17 @@ static bool find_machine(struct removal *r)
 /* An administrator's certificate has only the host name. A reinstalled machine knows which one is its own. */
 static void find_admins(struct removal *r)
 {
-	const char *name = ctl_text(r->machine, "host_name");
+	const char *name = r->machine->host_name;
 	json_t *cert;
 	size_t i;
 
 	json_array_foreach(cert_list(r), i, cert) {
 		if (!name[0] || !ctl_is(cert, "machine", name) || ctl_is(cert, "state", "revoked") ||
-		    is_here(r, id_of(cert)) || ctl_entry(r->servers, id_of(cert)))
+		    is_here(r, id_of(cert)) || servers_find(r->servers, id_of(cert)))
 			continue;
 		if (ctl_number(cert, "kind") == SERVER_ADMIN)
 			json_array_append(r->admins, cert);
-		else if (machine_with(r->machines, cert_list(r), id_of(cert)) != r->machine)
+		else if (machine_with(&r->machines, cert_list(r), id_of(cert)) != r->machine)
 			r->admins_unsure = true;
 	}
 }
@@ -102,13 +99,13 @@ static void find_admins(struct removal *r)
 /* --- what is against it --- */
 
 /* The status does not tell whether a drained server runs. */
-static void note_answer(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void note_answer(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
-	const bool drained = ctl_is(server, "state", "drained");
-	json_t *relayed = drained && !answer ? ctl_ask_relayed(c, id_of(server), "stats", NULL) : NULL;
-	const json_t **answers = ctx;
+	const bool drained = server->state == SERVER_DRAINED;
+	json_t *relayed = drained && !answer ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
+	const struct status_server **answers = ctx;
 
-	if (answer || relayed || (!drained && ctl_server_runs(server)))
+	if (answer || relayed || (!drained && server_runs(server)))
 		*answers = server;
 	json_decref(relayed);
 }
@@ -116,31 +113,28 @@ static void note_answer(struct ctl *c, const json_t *server, json_t *answer, voi
 /* Also a server that the leader does not hear may answer this command. */
 static bool is_silent(struct removal *r, const char *remedy)
 {
-	json_t *status = ctl_get_status(&r->s.ctl), *now = json_array(), *server;
-	const json_t *answers = NULL;
-	bool silent;
-	size_t i;
+	struct cluster_status *status = ctl_get_status(&r->s.ctl);
+	struct server_list now = {0};
+	const struct status_server *answers = NULL;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (ctl_entry(r->servers, id_of(server)))
-			json_array_append(now, server);
-	ctl_ask_all(&r->s.ctl, now, NULL, "stats", NULL, note_answer, &answers);
+	if (!status)
+		return false;
+	FOR_EACH_IN(server, &status->servers)
+		if (servers_find(r->servers, server->id))
+			LIST_ADD(&now, server);
+	ctl_ask_all(&r->s.ctl, &now, 0, "stats", NULL, note_answer, &answers);
 	if (answers)
 		(void)setup_fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
-		                 machine_label(r->machine), ctl_text(answers, "kind"), id_of(answers), remedy);
-	silent = status && !answers;
-	json_decref(now);
-	json_decref(status);
-	return silent;
+		                 machine_label(r->machine), server_kind_text(answers), answers->id, remedy);
+	mem_free(now.at);
+	status_free(status);
+	return !answers;
 }
 
-static bool has_kind(const struct removal *r, const char *kind)
+static bool has_kind(const struct removal *r, enum server_kind kind)
 {
-	const json_t *server;
-	size_t i;
-
-	json_array_foreach(r->servers, i, server)
-		if (ctl_is(server, "kind", kind))
+	FOR_EACH_IN(server, r->servers)
+		if (server->kind == kind)
 			return true;
 	return false;
 }
@@ -149,8 +143,6 @@ static bool has_kind(const struct removal *r, const char *kind)
 static bool is_not_needed(const struct removal *r)
 {
 	const uint64_t logs = ctl_logs_only_on(r->status, r->servers, "unrecovered");
-	const json_t *p;
-	size_t i;
 
 	if (logs > 0)
 		return setup_fail(
@@ -158,18 +150,17 @@ static bool is_not_needed(const struct removal *r)
 			"with local durability. Give those up first with distcloud durability takeover "
 			"PATH; distcloud durability show names the files",
 			machine_label(r->machine), logs, logs == 1 ? "file" : "files");
-	json_array_foreach(json_object_get(r->status, "problems"), i, p)
-		if (ctl_is(p, "code", "restore-needs-disk") &&
-		    ctl_entry(r->servers, (server_id_t)ctl_number(p, "server")))
+	FOR_EACH_IN(p, &r->status->problems)
+		if (p->code == PROBLEM_RESTORE_NEEDS_DISK && servers_find(r->servers, p->server))
 			return setup_fail("%s cannot be removed yet: %s. To do: %s", machine_label(r->machine),
-			                  ctl_text(p, "text"), ctl_text(p, "remedy"));
+			                  p->text, p->remedy);
 	return true;
 }
 
 /* An interrupted removal has revoked the certificate that leave would need there. */
 static bool can_leave(const struct removal *r)
 {
-	const char *name = ctl_text(r->machine, "host_name");
+	const char *name = r->machine->host_name;
 	bool revoked = false;
 	const json_t *cert;
 	size_t i;
@@ -188,50 +179,45 @@ static bool may_go(struct removal *r)
 {
 	static const char leave[] =
 		"run distcloud leave there. If only a disk is dead, see distcloud disk replace";
-	const json_t *server;
-	size_t i;
 
 	if (!is_silent(r, can_leave(r) ? leave : switch_off))
 		return false;
-	json_array_foreach(r->servers, i, server)
-		if (is_here(r, id_of(server)))
+	FOR_EACH_IN(server, r->servers)
+		if (is_here(r, server->id))
 			return setup_fail("%s has this machine's server %" PRIu32
 			                  ": run distcloud leave, or run "
 			                  "this command on another machine",
-			                  machine_label(r->machine), id_of(server));
-	return !has_kind(r, "hint") || ctl_number(r->status, "level") >= LEVEL_VOTES ||
+			                  machine_label(r->machine), server->id);
+	return !has_kind(r, SERVER_HINT) || r->status->level >= LEVEL_VOTES ||
 	       setup_fail("the votes cannot change until the upgrade is finished: see distcloud upgrade");
 }
 
 /* --- the plan --- */
 
-static bool goes(const struct setup *s, const json_t *vote)
+static bool goes(const struct setup *s, const struct status_vote *vote)
 {
-	return ctl_entry(container_of(s, const struct removal, s)->servers, id_of(vote)) != NULL;
+	return servers_find(container_of(s, const struct removal, s)->servers, vote->id) != NULL;
 }
 
 static void say_plan(const struct removal *r)
 {
 	const struct setup *s = &r->s;
-	const json_t *o;
-	size_t i;
 
 	setup_say(s,
 	          "machine %s in %s does not answer, and will be removed for good:", machine_label(r->machine),
-	          ctl_text(r->machine, "site"));
-	json_array_foreach(r->servers, i, o)
-		setup_say(s, "  %s server %" PRIu32 " at %s: %s", ctl_text(o, "kind"), id_of(o),
-		          ctl_text(o, "addr"),
-		          ctl_is(o, "kind", "core")     ? "its replicas are made anew from the others"
-		          : ctl_is(o, "kind", "access") ? "files that it was writing are recovered"
-		                                         : "it is removed");
-	if (has_kind(r, "hint"))
-		votes_say_plan(s, json_object_get(r->status, "votes"), goes);
+	          r->machine->site);
+	FOR_EACH_IN(o, r->servers)
+		setup_say(s, "  %s server %" PRIu32 " at %s: %s", server_kind_text(o), o->id, o->addr,
+		          o->kind == SERVER_CORE     ? "its replicas are made anew from the others"
+		          : o->kind == SERVER_ACCESS ? "files that it was writing are recovered"
+		                                     : "it is removed");
+	if (has_kind(r, SERVER_HINT))
+		votes_say_plan(s, &r->status->votes, goes);
 	if (json_array_size(cert_list(r)) > 0)
 		setup_say(s, "  the certificates of these servers are revoked");
-	for (i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
+	for (size_t i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
 		setup_say(s, "  so is certificate %" PRIu32 ", the administrator's of %s",
-		          id_of(json_array_get(r->admins, i)), ctl_text(r->machine, "host_name"));
+		          id_of(json_array_get(r->admins, i)), r->machine->host_name);
 }
 
 static void say_unsure(const struct removal *r)
@@ -240,7 +226,7 @@ static void say_unsure(const struct removal *r)
 		setup_say(&r->s,
 		          "note: several machines have the host name %s. If administrator %" PRIu32
 		          " was the one of the removed machine, run distcloud cert revoke %" PRIu32,
-		          ctl_text(r->machine, "host_name"), id_of(json_array_get(r->admins, i)),
+		          r->machine->host_name, id_of(json_array_get(r->admins, i)),
 		          id_of(json_array_get(r->admins, i)));
 }
 
@@ -254,17 +240,14 @@ static bool revoke_admins(struct removal *r)
 	return true;
 }
 
-static bool drop(struct removal *r, const char *kind)
+static bool drop(struct removal *r, enum server_kind kind)
 {
-	const json_t *server;
-	size_t i;
-
-	json_array_foreach(r->servers, i, server) {
-		if (!ctl_is(server, "kind", kind))
+	FOR_EACH_IN(server, r->servers) {
+		if (server->kind != kind)
 			continue;
-		if (!retire_revoke(&r->s, r->certs, id_of(server)) || !retire_forget(&r->s, id_of(server)))
+		if (!retire_revoke(&r->s, r->certs, server->id) || !retire_forget(&r->s, server->id))
 			return false;
-		setup_say(&r->s, "%s server %" PRIu32 " is removed", kind, id_of(server));
+		setup_say(&r->s, "%s server %" PRIu32 " is removed", server_kind_name(kind), server->id);
 	}
 	return true;
 }
@@ -278,9 +261,9 @@ static enum ctl_exit carry_out(struct removal *r)
 	if (!is_silent(r, switch_off) || !retire_drain(&r->s, r->servers, false))
 		return CTL_FAILED;
 	if (revoke_admins(r))
-		code = has_kind(r, "hint") ? votes_place(&r->s, goes) : CTL_OK;
-	if (code == CTL_OK && !(drop(r, "access") && retire_wait(&r->s, r->servers) &&
-	                        is_silent(r, switch_off) && drop(r, "core")))
+		code = has_kind(r, SERVER_HINT) ? votes_place(&r->s, goes) : CTL_OK;
+	if (code == CTL_OK && !(drop(r, SERVER_ACCESS) && retire_wait(&r->s, r->servers) &&
+	                        is_silent(r, switch_off) && drop(r, SERVER_CORE)))
 		code = CTL_FAILED;
 	if (code != CTL_OK)
 		(void)setup_fail("machine remove has not finished: repeat it, and it goes on");
@@ -289,12 +272,11 @@ static enum ctl_exit carry_out(struct removal *r)
 
 static enum ctl_exit print_json(const struct removal *r)
 {
-	json_t *ids = json_array(), *server, *o;
+	json_t *ids = json_array(), *o;
 	enum ctl_exit code;
-	size_t i;
 
-	json_array_foreach(r->servers, i, server)
-		json_array_append(ids, json_object_get(server, "id"));
+	FOR_EACH_IN(server, r->servers)
+		json_array_append_new(ids, json_integer(server->id));
 	o = json_pack("{s:b, s:s, s:o}", "changed", true, "machine", machine_label(r->machine), "removed", ids);
 	code = ctl_print_json(o);
 	json_decref(o);
@@ -332,9 +314,9 @@ static enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 	r->admins = json_array();
 	code = remove_machine(r);
 	json_decref(r->admins);
-	json_decref(r->machines);
+	machines_free(&r->machines);
 	json_decref(r->certs);
-	json_decref(r->status);
+	status_free(r->status);
 	mem_free(r);
 	return code;
 }

@@ -2,26 +2,26 @@
 #include "cli/setup/setup.h"
 
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 
 #define FORGOTTEN_WITHIN (50 * NSEC_SEC) /* its session has to expire first */
 
-static json_t *order_drain(struct setup *s, const json_t *server, bool drain, bool confirm)
+static json_t *order_drain(struct setup *s, const struct status_server *server, bool drain, bool confirm)
 {
 	return ctl_cert_order(&s->ctl, "drain",
-	                      json_pack("{s:O, s:b, s:b}", "server", json_object_get(server, "id"), "drain",
-	                                drain, "confirm", confirm));
+	                      json_pack("{s:I, s:b, s:b}", "server", (json_int_t)server->id, "drain", drain,
+	                                "confirm", confirm));
 }
 
-bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for)
+bool retire_drain(struct setup *s, const struct server_list *servers, bool made_up_for)
 {
-	json_t *begun = json_array(), *server;
+	struct server_list begun = {0};
 	bool good = true;
-	size_t i;
 
-	json_array_foreach(servers, i, server) {
+	FOR_EACH_IN(server, servers) {
 		json_t *reply;
 
-		if (!good || !ctl_is(server, "kind", "core"))
+		if (!good || server->kind != SERVER_CORE)
 			continue;
 		reply = order_drain(s, server, true,
 		                    made_up_for || ctl_has(&s->ctl, &option_less_safety));
@@ -29,64 +29,58 @@ bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for)
 		if (!made_up_for && *ctl_text(reply, "costs"))
 			setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
 		if (json_is_true(json_object_get(reply, "changed")))
-			json_array_append(begun, server);
+			LIST_ADD(&begun, server);
 		json_decref(reply);
 	}
-	for (i = 0; !good && i < json_array_size(begun); i++)
-		json_decref(order_drain(s, json_array_get(begun, i), false, false));
-	json_decref(begun);
+	for (size_t k = 0; !good && k < begun.n; k++)
+		json_decref(order_drain(s, begun.at[k], false, false));
+	mem_free(begun.at);
 	return good;
 }
 
 /* The first that is not drained; NULL: none. */
-static const json_t *first_with_data(const json_t *status, const json_t *servers)
+static const struct status_server *first_with_data(const struct cluster_status *status,
+                                                   const struct server_list *servers)
 {
-	const json_t *server;
-	size_t i;
+	FOR_EACH_IN(server, servers) {
+		const struct status_server *now = status_lookup(status, server->id);
 
-	json_array_foreach(servers, i, server) {
-		const json_t *now =
-			ctl_entry(json_object_get(status, "servers"), (server_id_t)ctl_number(server, "id"));
-
-		if (ctl_is(now, "kind", "core") && !ctl_is(now, "state", "drained"))
+		if (server_has_data(now))
 			return now;
 	}
 	return NULL;
 }
 
-const json_t *setup_stall(const json_t *status)
+const struct status_problem *setup_stall(const struct cluster_status *status)
 {
-	const json_t *p;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strncmp(ctl_text(p, "code"), "stall-", strlen("stall-")) == 0 ||
-		    ctl_is(p, "code", "home-away") || ctl_is(p, "code", "home-lost"))
+	FOR_EACH_IN(p, &status->problems)
+		if (problem_is_stall(p) || p->code == PROBLEM_HOME_AWAY || p->code == PROBLEM_HOME_LOST)
 			return p;
 	return NULL;
 }
 
-bool retire_wait(struct setup *s, const json_t *servers)
+bool retire_wait(struct setup *s, const struct server_list *servers)
 {
 	struct setup_progress progress = {0};
-	json_t *status;
+	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && first_with_data(status, servers)) {
-		const json_t *moves = json_object_get(status, "moves"), *stall = setup_stall(status);
-		const uint64_t left = ctl_number(moves, "files_left");
+		const json_t *moves = status_section(status, "moves");
+		const struct status_problem *stall = setup_stall(status);
+		const uint64_t left = status->files_to_move;
 
 		if (stall)
-			setup_say_progress(s, &progress, "%s; see distcloud status", ctl_text(stall, "text"));
+			setup_say_progress(s, &progress, "%s; see distcloud status", stall->text);
 		else if (!json_is_true(json_object_get(moves, "counted")))
 			setup_say_progress(s, &progress, "counting the files that have to move");
 		else
 			setup_say_progress(s, &progress, "%" PRIu64 " %s to move%s", left,
 			                   left == 1 ? "file still has" : "files still have",
 			                   ctl_number(moves, "files_stuck") ? ", and some cannot" : "");
-		json_decref(status);
+		status_free(status);
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	json_decref(status);
+	status_free(status);
 	return status != NULL;
 }
 

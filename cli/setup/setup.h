@@ -73,32 +73,34 @@ void install_say_plan(const struct setup *s, const struct plan *p);
 bool install_format(struct setup *s, const struct keyring *ca);
 bool install_certify(struct setup *s, const struct config *server, const struct keyring *ca); /* one of them */
 bool install_start(struct setup *s, bool hints); /* the hint servers, or the others */
-json_t *install_wait(struct setup *s); /* until all are up; the status, or NULL */
+struct cluster_status *install_wait(struct setup *s); /* until all are up; the status, or NULL */
 void install_finish(struct setup *s);
 void install_say_without_systemd(const struct setup *s);
 
 /* --- votes.c --- */
 bool votes_enter(struct setup *s); /* makes this machine's hint server a member, without a vote */
 /* Puts the votes where plan_votes() says, and removes the hint servers for which goes() is true. */
-enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const json_t *vote));
-/* Says what that would do with the status' "votes". */
-void votes_say_plan(const struct setup *s, const json_t *votes,
-                    bool (*goes)(const struct setup *s, const json_t *vote));
+enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const struct status_vote *vote));
+/* Says what that would do with the status' votes. */
+void votes_say_plan(const struct setup *s, const struct vote_list *votes,
+                    bool (*goes)(const struct setup *s, const struct status_vote *vote));
 /* The same, with a remedy, and only if three votes or more would become one. */
-void votes_warn_of_one(const struct setup *s, const json_t *votes,
-                       bool (*goes)(const struct setup *s, const json_t *vote));
+void votes_warn_of_one(const struct setup *s, const struct vote_list *votes,
+                       bool (*goes)(const struct setup *s, const struct status_vote *vote));
 
 /* --- retire.c: `servers` are entries of the status, of which only core servers count --- */
 /* All of them or none. made_up_for: others were added in their stead, so files end as safe as they were. */
-bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for);
-bool retire_wait(struct setup *s, const json_t *servers); /* until they are drained, however long that takes */
-const json_t *setup_stall(const json_t *status); /* the problem of a repair or move that hangs, or NULL */
+bool retire_drain(struct setup *s, const struct server_list *servers, bool made_up_for);
+/* Until they are drained, however long that takes. */
+bool retire_wait(struct setup *s, const struct server_list *servers);
+/* The problem of a repair or move that hangs, or NULL. */
+const struct status_problem *setup_stall(const struct cluster_status *status);
 bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id); /* `certs`: of ctl_get_certs() */
 bool retire_forget(struct setup *s, server_id_t id);
 
 /* --- remains.c --- */
-/* A server of the status that is down, at the address of one of this machine's: of an earlier installation. */
-bool remains_is_predecessor(const struct setup *s, const json_t *server);
+/* A hint server that is down, at the address of one of this machine's: of an earlier installation. */
+bool remains_is_predecessor(const struct setup *s, const struct status_vote *vote);
 void remains_say(struct setup *s);
 
 /* --- invite.c --- */

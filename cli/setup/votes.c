@@ -2,48 +2,46 @@
 #include "cli/setup/setup.h"
 
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 
 #include <stdio.h>
 
 #define SETTLED_WITHIN (50 * NSEC_SEC) /* and the command's timeout */
 
-static bool is_true(const json_t *o, const char *key)
+/* Of each hint server: its id, whether it votes, and its goal. mem_free() it. */
+static char *members(const struct vote_list *votes, bool *settled)
 {
-	return json_is_true(json_object_get(o, key));
-}
-
-/* Of each hint server: its id, whether it votes, and its goal. */
-static json_t *members(const json_t *votes, bool *settled)
-{
-	json_t *list = json_array();
-	const json_t *v;
-	size_t i;
+	char *list = mem_printf("%s", "");
 
 	*settled = true;
-	json_array_foreach(votes, i, v) {
-		*settled &= ctl_is(v, "goal", is_true(v, "vote") ? "vote" : "no-vote");
-		json_array_append_new(list, json_pack("[I, b, s]", (json_int_t)ctl_number(v, "id"),
-		                                      is_true(v, "vote"), ctl_text(v, "goal")));
+	FOR_EACH_IN(v, votes) {
+		char *before = list;
+
+		*settled &= v->has.goal && v->goal == (v->vote ? HINT_GOAL_VOTE : HINT_GOAL_NO_VOTE);
+		list = mem_printf("%s%" PRIu32 " %d %s,", before, v->id, v->vote,
+		                  v->has.goal ? vote_goal_name(v->goal) : "");
+		mem_free(before);
 	}
 	return list;
 }
 
-/* The status' "votes", once no change is under way. NULL if they are still the members in *tried, for which a
+/* The status, once no change is under way. NULL if its votes are still the members in *tried, for which a
  * change has failed already. */
-static json_t *next_try(struct setup *s, json_t **tried)
+static struct cluster_status *next_try(struct setup *s, char **tried)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout + SETTLED_WITHIN;
+	struct cluster_status *status;
 	bool settled = false;
-	json_t *status, *votes = NULL;
 
 	while (!settled && (status = ctl_get_status(&s->ctl))) {
-		json_t *now = members(json_object_get(status, "votes"), &settled);
+		char *now = members(&status->votes, &settled);
+		const bool changed = !*tried || strcmp(now, *tried) != 0;
 
-		if (settled && !json_equal(now, *tried))
-			votes = json_incref(json_object_get(status, "votes"));
-		json_decref(*tried);
+		mem_free(*tried);
 		*tried = now;
-		json_decref(status);
+		if (settled && changed)
+			return status;
+		status_free(status);
 		if (!settled && clock_boottime() > end) {
 			(void)setup_fail("another change of the votes does not finish; see distcloud status");
 			return NULL;
@@ -51,7 +49,7 @@ static json_t *next_try(struct setup *s, json_t **tried)
 		if (!settled)
 			ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
 	}
-	return votes;
+	return NULL;
 }
 
 static enum ctl_exit change(struct setup *s, const struct vote_wish_text *wish, unsigned n)
@@ -65,17 +63,18 @@ static enum ctl_exit change(struct setup *s, const struct vote_wish_text *wish, 
 
 bool votes_enter(struct setup *s)
 {
-	struct vote_wish_text wish = {.goal = "no-vote"};
-	json_t *tried = NULL, *votes;
+	struct vote_wish_text wish = {.goal = HINT_GOAL_NO_VOTE};
+	struct cluster_status *status;
+	char *tried = NULL;
 	bool entered;
 
 	for (unsigned i = 0; i < s->config.servers; i++)
 		wish.id = s->config.here[i].kind == SERVER_HINT ? s->config.here[i].id : wish.id;
 	for (unsigned i = 0; i < s->config.hints; i++)
 		wish.addr = s->config.hint[i].id == wish.id ? s->config.hint[i].addr : wish.addr;
-	for (entered = !wish.id; !entered && (votes = next_try(s, &tried)); json_decref(votes))
-		entered = ctl_entry(votes, wish.id) || change(s, &wish, 1) == CTL_OK;
-	json_decref(tried);
+	for (entered = !wish.id; !entered && (status = next_try(s, &tried)); status_free(status))
+		entered = status_find_vote(status, wish.id) || change(s, &wish, 1) == CTL_OK;
+	mem_free(tried);
 	return entered;
 }
 
@@ -104,33 +103,32 @@ static void say(const struct setup *s, const struct seat *seat, unsigned n, bool
 }
 
 /* Returns how many seats there are. */
-static unsigned plan_seats(const struct setup *s, const json_t *votes,
-                           bool (*goes)(const struct setup *s, const json_t *vote),
+static unsigned plan_seats(const struct setup *s, const struct vote_list *votes,
+                           bool (*goes)(const struct setup *s, const struct status_vote *vote),
                            struct seat seat[CONFIG_HINTS_MAX])
 {
-	const unsigned n = (unsigned)MIN(json_array_size(votes), (size_t)CONFIG_HINTS_MAX);
+	const unsigned n = (unsigned)MIN(votes->n, (size_t)CONFIG_HINTS_MAX);
 
 	for (unsigned i = 0; i < n; i++) {
-		const json_t *v = json_array_get(votes, i);
+		const struct status_vote *v = votes->at[i];
 
-		seat[i] = (struct seat){.id = (server_id_t)ctl_number(v, "id"), .site = ctl_text(v, "site"),
-		                        .vote = is_true(v, "vote"), .heard = is_true(v, "heard"),
-		                        .goes = goes(s, v)};
+		seat[i] = (struct seat){
+			.id = v->id, .site = v->site, .vote = v->vote, .heard = v->heard, .goes = goes(s, v)};
 	}
 	plan_votes(seat, n);
 	return n;
 }
 
-void votes_say_plan(const struct setup *s, const json_t *votes,
-                    bool (*goes)(const struct setup *s, const json_t *vote))
+void votes_say_plan(const struct setup *s, const struct vote_list *votes,
+                    bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct seat seat[CONFIG_HINTS_MAX];
 
 	say(s, seat, plan_seats(s, votes, goes, seat), true);
 }
 
-void votes_warn_of_one(const struct setup *s, const json_t *votes,
-                       bool (*goes)(const struct setup *s, const json_t *vote))
+void votes_warn_of_one(const struct setup *s, const struct vote_list *votes,
+                       bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct seat seat[CONFIG_HINTS_MAX];
 	const unsigned n = plan_seats(s, votes, goes, seat);
@@ -147,8 +145,8 @@ void votes_warn_of_one(const struct setup *s, const json_t *votes,
 	setup_say(s, "  for three, join a machine with data or a witness, now or later: distcloud invite");
 }
 
-static enum ctl_exit place(struct setup *s, const json_t *votes,
-                           bool (*goes)(const struct setup *s, const json_t *vote))
+static enum ctl_exit place(struct setup *s, const struct vote_list *votes,
+                           bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct vote_wish_text wish[CONFIG_HINTS_MAX];
 	struct seat seat[CONFIG_HINTS_MAX];
@@ -158,21 +156,25 @@ static enum ctl_exit place(struct setup *s, const json_t *votes,
 
 	for (const struct seat *at = seat; at < seat + n; at++)
 		if (at->goes || at->chosen != at->vote)
-			wish[wishes++] = (struct vote_wish_text){
-				at->id, at->goes ? "gone" : at->chosen ? "vote" : "no-vote", NULL};
+			wish[wishes++] = (struct vote_wish_text){at->id,
+			                                         at->goes     ? HINT_GOAL_GONE
+			                                         : at->chosen ? HINT_GOAL_VOTE
+			                                                      : HINT_GOAL_NO_VOTE,
+			                                         NULL};
 	code = change(s, wish, wishes);
 	if (code == CTL_OK)
 		say(s, seat, n, false);
 	return code;
 }
 
-enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const json_t *vote))
+enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	enum ctl_exit code = CTL_FAILED;
-	json_t *tried = NULL, *votes;
+	struct cluster_status *status;
+	char *tried = NULL;
 
-	for (; code == CTL_FAILED && (votes = next_try(s, &tried)); json_decref(votes))
-		code = place(s, votes, goes);
-	json_decref(tried);
+	for (; code == CTL_FAILED && (status = next_try(s, &tried)); status_free(status))
+		code = place(s, &status->votes, goes);
+	mem_free(tried);
 	return code;
 }

@@ -509,16 +509,16 @@ static void tell_others(struct monitor *m)
 {
 	struct incident *i = journal_next_to_send(m->journal);
 	struct coder c = coder_writer();
-	json_t *status;
+	struct cluster_status *status;
 
 	if (i) {
 		code_incident(&c, i);
 		reporter_send(m->reporter, REPORT_INCIDENT, &c);
 	}
-	if ((status = hint_brief_json(m->hint))) {
+	if ((status = hint_brief_status(m->hint))) {
 		c = coder_writer();
 		summary_write(&c, status, m->env->levels.cluster);
-		json_decref(status);
+		status_free(status);
 		reporter_send(m->reporter, REPORT_CLUSTER, &c);
 	}
 	c = coder_writer();

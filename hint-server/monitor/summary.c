@@ -87,119 +87,95 @@ static void code_entry(struct coder *c, struct roster_entry *e)
 	code_flag(c, &e->lags);
 }
 
-static uint64_t number(const json_t *o, const char *key)
+static void take_check(struct check *out, const struct status_problem *check)
 {
-	return (uint64_t)json_integer_value(json_object_get(o, key));
-}
-
-static const char *text(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-
-	return s ? s : "";
-}
-
-static void take_check(struct check *out, const json_t *check)
-{
-	out->severity = problem_severity(check);
-	out->server = (server_id_t)number(check, "server");
-	text_escape(out->code, sizeof(out->code), text(check, "code"));
-	text_escape(out->culprit, sizeof(out->culprit), text(check, "culprit"));
-	text_escape(out->text, sizeof(out->text), text(check, "text"));
-	text_escape(out->remedy, sizeof(out->remedy), text(check, "remedy"));
+	out->severity = check->severity;
+	out->server = check->server;
+	text_escape(out->code, sizeof(out->code), problem_code_text(check));
+	text_escape(out->culprit, sizeof(out->culprit), check->culprit);
+	text_escape(out->text, sizeof(out->text), check->text);
+	text_escape(out->remedy, sizeof(out->remedy), check->remedy);
 }
 
 /* Marks up to `room` more checks of this severity, and returns how many. once: one of each code. */
-static unsigned choose(const json_t *checks, bool *marked, unsigned room, unsigned severity, bool once)
+static unsigned choose(const struct problem_list *checks, bool *marked, unsigned room, unsigned severity,
+                       bool once)
 {
-	json_t *codes = json_object(), *check;
+	const char *codes[SUMMARY_CHECKS_MAX];
 	unsigned n = 0;
-	size_t i;
 
-	json_array_foreach(checks, i, check) {
-		if (n == room || marked[i] || problem_severity(check) != severity ||
-		    (once && json_object_get(codes, text(check, "code"))))
+	for (size_t i = 0; i < checks->n && n < room; i++) {
+		const char *code = problem_code_text(checks->at[i]);
+		bool again = false;
+
+		for (unsigned k = 0; once && k < n; k++)
+			again |= strcmp(codes[k], code) == 0;
+		if (marked[i] || checks->at[i]->severity != severity || again)
 			continue;
-		(void)json_object_set_new(codes, text(check, "code"), json_true());
+		codes[n++] = code;
 		marked[i] = true;
-		n++;
 	}
-	json_decref(codes);
 	return n;
 }
 
-void checks_take(struct checks *out, const json_t *status, enum severity least, enum severity most)
+void checks_take(struct checks *out, const struct cluster_status *status, enum severity least,
+                 enum severity most)
 {
-	const json_t *checks = json_object_get(status, "checks"), *check;
-	bool *marked = mem_new_array(json_array_size(checks) + 1, sizeof(*marked));
+	const struct problem_list *checks = &status->checks;
+	bool *marked = mem_new_array(checks->n + 1, sizeof(*marked));
 	unsigned room = SUMMARY_CHECKS_MAX;
-	size_t i;
 
 	for (int once = 1; once >= 0; once--)
 		for (int severity = (int)most; severity >= (int)least; severity--)
 			room -= choose(checks, marked, room, (unsigned)severity, once);
 	out->n = out->unlisted = 0;
-	json_array_foreach(checks, i, check) {
+	for (size_t i = 0; i < checks->n; i++) {
+		const struct status_problem *check = checks->at[i];
+
 		if (marked[i])
 			take_check(&out->check[out->n++], check);
 		else
-			out->unlisted += problem_severity(check) >= least && problem_severity(check) <= most;
+			out->unlisted += check->severity >= least && check->severity <= most;
 	}
 	mem_free(marked);
 }
 
-static void fill_summary(struct summary *s, const json_t *status)
+static void fill_summary(struct summary *s, const struct cluster_status *status)
 {
-	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
-	const json_t *problems = json_object_get(status, "problems");
-	const json_t *safety = json_object_get(status, "safety");
-	const json_t *local = json_object_get(status, "durability");
-	const json_t *drill = json_object_get(status, "drill"), *passed = json_object_get(drill, "passed");
-
 	*s = (struct summary){
-		.leader = number(status, "leader"), .term = number(status, "term"),
-		.margin = number(status, "margin"), .problems = json_array_size(problems),
-		.files = number(files, "total"), .files_stale = number(files, "stale"),
-		.files_unclean = number(files, "unclean"), .files_lost = number(files, "lost"),
-		.files_to_move = number(json_object_get(status, "moves"), "files_left"),
-		.files_alone = number(files, "alone"), .files_growing = number(files, "growing"),
-		.copies = number(safety, "copies"),
-		.verdict = *text(json_object_get(safety, "policy"), "verdict") != '\0',
-		.partial = json_is_true(json_object_get(files, "partial")),
-		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
-		.local_groups = number(local, "groups"), .local_waiting = number(local, "waiting_files"),
-		.local_behind_ms = number(local, "behind_ms"),
-		.drills = {!!json_object_get(drill, "schedule"), !!json_object_get(drill, "running"),
-		           number(passed, "time_ms"), number(passed, "stall_ms"),
-		           number(passed, "recovery_ms")},
+		.leader = status->leader, .term = status->term,
+		.margin = status->margin, .problems = status->problems.n,
+		.files = status->files, .files_stale = status->files_stale,
+		.files_unclean = status->files_unclean, .files_lost = status->files_lost,
+		.files_to_move = status->files_to_move,
+		.files_alone = status->files_alone, .files_growing = status->files_growing,
+		.copies = status->copies, .verdict = *status->verdict != '\0', .partial = status->partial,
+		.catalog_used = status->catalog_used, .catalog_bytes = status->catalog_bytes,
+		.local_groups = status->local_groups, .local_waiting = status->local_waiting,
+		.local_behind_ms = status->local_behind_ms,
+		.drills = {status->drill_scheduled, status->drill_running, status->drill_passed_ms,
+		           status->drill_stall_ms, status->drill_recovery_ms},
 	};
-	text_escape(s->safety, sizeof(s->safety), text(safety, "text"));
+	text_escape(s->safety, sizeof(s->safety), status->safety);
 }
 
-static void take_checks(struct summary *s, const json_t *status)
+static void take_checks(struct summary *s, const struct cluster_status *status)
 {
 	checks_take(&s->listed, status, SEVERITY_ERROR, SEVERITY_CRITICAL);
 	checks_take(&s->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
 }
 
-static bool vote_lags(const json_t *status, server_id_t id)
+static bool vote_lags(const struct cluster_status *status, server_id_t id)
 {
-	const json_t *v;
-	size_t i;
+	const struct status_vote *v = status_find_vote(status, id);
 
-	json_array_foreach(json_object_get(status, "votes"), i, v)
-		if (number(v, "id") == id)
-			return json_is_true(json_object_get(v, "heard")) &&
-			       (json_is_true(json_object_get(v, "lags")) ||
-			        json_is_true(json_object_get(v, "new")));
-	return false;
+	return v && v->heard && (v->lags || v->is_new);
 }
 
 /* From LEVEL_PROBLEMS on the old lists are empty, and the checks follow the roster. */
-void summary_write(struct coder *c, const json_t *status, unsigned level)
+void summary_write(struct coder *c, const struct cluster_status *status, unsigned level)
 {
-	const json_t *servers = json_object_get(status, "servers");
-	unsigned n = (unsigned)MIN(json_array_size(servers), (size_t)SERVERS_MAX);
+	unsigned n = (unsigned)MIN(status->servers.n, (size_t)SERVERS_MAX);
 	struct summary s;
 
 	fill_summary(&s, status);
@@ -208,17 +184,16 @@ void summary_write(struct coder *c, const json_t *status, unsigned level)
 	code_summary(c, &s);
 	code_count(c, &n, SERVERS_MAX);
 	for (unsigned i = 0; i < n; i++) {
-		const json_t *server = json_array_get(servers, i);
-		const char *kind = text(server, "kind"), *state = text(server, "state");
+		const struct status_server *server = status->servers.at[i];
 		struct roster_entry e = {
-			.id = (server_id_t)number(server, "id"),
-			.kind = kind[0] == 'c' ? SERVER_CORE : kind[0] == 'a' ? SERVER_ACCESS : SERVER_HINT,
-			.up = strcmp(state, "up") == 0 || strcmp(state, "draining") == 0,
-			.drained = strcmp(state, "drained") == 0,
+			.id = server->id,
+			.kind = server->kind ? server->kind : SERVER_HINT,
+			.up = state_is_heard(server->state),
+			.drained = server->state == SERVER_DRAINED,
 		};
 
 		e.lags = e.kind == SERVER_HINT && vote_lags(status, e.id);
-		text_escape(e.site, sizeof(e.site), text(server, "site"));
+		text_escape(e.site, sizeof(e.site), server->site);
 		code_entry(c, &e);
 	}
 	if (level < LEVEL_PROBLEMS)

@@ -9,7 +9,7 @@
 
 #define SUMMARY_CHECKS_MAX 12u
 
-/* An entry of a status' "checks" (problems/problems.h). */
+/* An entry of a status' checks (problems/status.h). */
 struct check {
 	char code[32];
 	unsigned severity;               /* enum severity */
@@ -56,8 +56,9 @@ struct roster_entry {
 };
 
 /* Takes the status' checks whose severity is from `least` to `most`. */
-void checks_take(struct checks *out, const json_t *status, enum severity least, enum severity most);
-/* `status` is that of hint_brief_json(), and `level` the cluster's. */
-void summary_write(struct coder *c, const json_t *status, unsigned level);
+void checks_take(struct checks *out, const struct cluster_status *status, enum severity least,
+                 enum severity most);
+/* `status` is that of hint_brief_status(), and `level` the cluster's. */
+void summary_write(struct coder *c, const struct cluster_status *status, unsigned level);
 /* Returns the roster, which the caller has to mem_free(); NULL: the bytes are malformed. */
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries);

@@ -69,20 +69,28 @@ static void copy_links(const struct monitor *m, struct view *v)
 }
 
 /* problem_add() names a server by the status' list, which needs no other. */
-static void warn_of_server(const struct monitor *m, json_t *status, struct problem p, server_id_t id)
+static void warn_of_server(const struct monitor *m, struct cluster_status *status, struct problem p,
+                           server_id_t id)
 {
 	const struct member *s = member_find(m, id);
 	const char *site = s->shown.site == NO_SITE ? "" : m->site[s->shown.site];
 
-	json_object_set_new(status, "servers",
-	                    json_pack("[{s:I, s:s, s:s, s:s}]", "id", (json_int_t)id, "kind",
-	                              view_kind(s->shown.kind), "site", site, "host", s->machine));
+	if (!status_find(status, id)) {
+		struct status_server *entry = status_add_server(status);
+
+		STATUS_SET(entry, id, id);
+		STATUS_SET(entry, kind, s->shown.kind == SERVER_CORE || s->shown.kind == SERVER_ACCESS
+		                                ? (enum server_kind)s->shown.kind : SERVER_HINT);
+		STATUS_SET_TEXT(status, entry, site, site);
+		STATUS_SET_TEXT(status, entry, host, s->machine);
+	}
 	p.server = id;
 	problem_add(status, &p);
 }
 
 /* One warning of each kind, however many servers it concerns. */
-static void warn_of_backups(const struct monitor *m, const struct view *v, json_t *status, bool failed)
+static void warn_of_backups(const struct monitor *m, const struct view *v, struct cluster_status *status,
+                            bool failed)
 {
 	const struct view_server *first = NULL;
 	struct problem p = {.code = PROBLEM_BACKUP_OLD};
@@ -102,7 +110,7 @@ static void warn_of_backups(const struct monitor *m, const struct view *v, json_
 	warn_of_server(m, status, p, first->id);
 }
 
-static void warn_of_link(const struct monitor *m, json_t *status, unsigned a, unsigned b)
+static void warn_of_link(const struct monitor *m, struct cluster_status *status, unsigned a, unsigned b)
 {
 	const struct site_link *l = &m->links.between[a][b];
 	char times[80];
@@ -114,7 +122,7 @@ static void warn_of_link(const struct monitor *m, json_t *status, unsigned a, un
 	PROBLEM_ADD(status, LINK_SLOW, .name = m->site[a], .other = m->site[b], .detail = times);
 }
 
-static void warn_of_loss(const struct monitor *m, json_t *status)
+static void warn_of_loss(const struct monitor *m, struct cluster_status *status)
 {
 	char way[2 * REPORT_SITE_BYTES + sizeof(" to ")], share[32];
 	server_id_t first = 0;
@@ -136,7 +144,7 @@ static void warn_of_loss(const struct monitor *m, json_t *status)
 	}
 }
 
-static void warn_of_damage(const struct monitor *m, json_t *status, const struct member *s)
+static void warn_of_damage(const struct monitor *m, struct cluster_status *status, const struct member *s)
 {
 	const struct report_keys *keys = &s->details.keys;
 	const struct report_damage *d = &s->details.damage;
@@ -153,7 +161,7 @@ static void warn_of_damage(const struct monitor *m, json_t *status, const struct
 		warn_of_server(m, status, of_keys, s->shown.id);
 }
 
-static void warn_of_nbd(const struct monitor *m, json_t *status, const struct member *s)
+static void warn_of_nbd(const struct monitor *m, struct cluster_status *status, const struct member *s)
 {
 	const struct report_nbd *nbd = &s->details.nbd;
 	const struct problem lost = {PROBLEM_NBD_WRITER_LOST, .name = nbd->lost.path,
@@ -168,7 +176,7 @@ static void warn_of_nbd(const struct monitor *m, json_t *status, const struct me
 		warn_of_server(m, status, lost, s->shown.id);
 }
 
-static void warn_of_disk(const struct monitor *m, json_t *status, const struct member *s)
+static void warn_of_disk(const struct monitor *m, struct cluster_status *status, const struct member *s)
 {
 	char times[80];
 
@@ -181,7 +189,7 @@ static void warn_of_disk(const struct monitor *m, json_t *status, const struct m
 
 static void add_warnings(const struct monitor *m, struct view *v)
 {
-	json_t *status = json_object();
+	struct cluster_status *status = status_new();
 
 	FOR_EACH_MEMBER(m, s) {
 		if (!member_heard(m, s))
@@ -203,7 +211,7 @@ static void add_warnings(const struct monitor *m, struct view *v)
 			warn_of_link(m, status, a, b);
 	warn_of_loss(m, status);
 	checks_take(&v->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
-	json_decref(status);
+	status_free(status);
 }
 
 static PRINTF(2, 3) void add(struct view *v, const char *fmt, ...)

@@ -1,8 +1,20 @@
 /* Warnings about certificates. `distcloud status` asks the servers what they have, and the leader has their
  * reports for the page and the metrics. */
-#include "hint-server/problems/private.h"
+#include "hint-server/problems/problems.h"
 
 #include "common/base/mem.h"
+
+static const char *text_of(const json_t *o, const char *key)
+{
+	const char *s = json_string_value(json_object_get(o, key));
+
+	return s ? s : "";
+}
+
+static uint64_t number_of(const json_t *o, const char *key)
+{
+	return (uint64_t)json_integer_value(json_object_get(o, key));
+}
 
 static bool has_state(const json_t *row, const char *state)
 {
@@ -28,7 +40,7 @@ char *problem_cert_lack(const json_t *row)
 }
 
 /* Only the first is named, and one without a certificate before those that it keeps in the clear. */
-static void judge_pending(json_t *status, const json_t *rows)
+static void judge_pending(struct cluster_status *status, const json_t *rows)
 {
 	const json_t *row;
 	char *lack;
@@ -47,13 +59,13 @@ static void judge_pending(json_t *status, const json_t *rows)
 	}
 }
 
-void problems_of_certs(json_t *status, const json_t *rows)
+void problems_of_certs(struct cluster_status *status, const json_t *rows)
 {
 	const json_t *row;
 	size_t i;
 
 	judge_pending(status, rows);
 	json_array_foreach(rows, i, row)
-		if (has_state(row, "revoked") && problem_server(status, number_of(row, "id")))
+		if (has_state(row, "revoked") && status_find(status, number_of(row, "id")))
 			PROBLEM_ADD(status, CERT_REVOKED, .server = (server_id_t)number_of(row, "id"));
 }

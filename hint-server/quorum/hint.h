@@ -15,6 +15,8 @@
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/catalog/projects.h"
 
+struct cluster_status;
+
 #define HINT_VOTERS_MAX HINT_LIST_MAX
 
 struct hint;
@@ -179,27 +181,19 @@ void hint_use_reports(struct hint *h, bool (*find)(void *ctx, server_id_t id, st
 #define HOST_BYTES 72
 void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES]); /* as in the status, or "" */
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
- * {"health": "healthy" or "degraded: what ...; ...", "leader": id, "term", "commit", "applied",
- *  "map", "level", "margin": how many more voters may fail, "warnings": [text],
+ * what problems/status.h lists, and {"server", "applied", "map", "incarnation",
  *  "refused": [{"id", "addr", "server_addr"}] those that came with the id of a server that ran,
- *  "votes": [{"id", "site", "vote": bool, "goal": "vote"|"no-vote"|"gone",
- *            "heard": bool, "full": bool, "new": its directory is, and
- *            it does not vote yet, "copy": {"done", "total"}: bytes of the catalog that it has got;
- *            absent if it needs none, total 0 while the copy is made}],
  *  "sites": [{"id", "name"}],
- *  "servers": [{"id", "kind": "core"|"access"|"hint", "site", "addr", "host": its machine or "", "state":
- *               "up"|"lapsed"|"ended"|"blank"|"draining"|"drained", of hint servers "up"|"silent"; not of
- *               these: "total", "free", "stale_blocks", "session"}],
  *  "files": {"total", "stale", "unclean", "orphans", "held", "attention": [{"path" or null, "ino",
  *            "epoch", "stale", "unclean", "alone": bool}], the first 20 that need repair or a lost site},
  *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
  *            "counted": false as long as these are not known}; absent if there are none}
- * Also "restore" (restored.c), and the lists of problems/problems.h. */
+ * Also "restore" (restored.c). */
 json_t *hint_status_json(struct hint *h);
 /* The same, cheap enough for every second: it looks at a few hundred files at most, and finds no paths for
- * them. "files" has "partial": true if hint_status_json() might name a problem that this does not.
- * NULL unless this server leads and knows the state of all sessions. */
-json_t *hint_brief_json(struct hint *h);
+ * them. It is `partial` if hint_status_json() might name a problem that this does not.
+ * NULL unless this server leads and knows the state of all sessions; status_free() it. */
+struct cluster_status *hint_brief_status(struct hint *h);
 /* `file show`; NULL: no such file. {"ino", "type", "size", "state": [text], "block_bytes",
  *  "map", "home": site name, "sites": [names], "holder": server id or 0, "epoch", "stale_runs":
  *  [{"first", "last", "site"}]}; size as the catalog knows it: of a file that is held, as of when its lease

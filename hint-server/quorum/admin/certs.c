@@ -73,19 +73,18 @@ static json_t *keys_json(const struct report_keys *k)
 	return o;
 }
 
-void certs_warn(struct hint *h, json_t *status)
+void certs_warn(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_tls tls = {.mode = TLS_OFF};
-	json_t *rows, *server;
-	size_t i;
+	json_t *rows;
 
 	if (hint_certs(h))
 		catalog_tls(h->catalog, &tls);
 	if (tls.mode == TLS_OFF)
 		return;
 	rows = json_array();
-	json_array_foreach(json_object_get(status, "servers"), i, server) {
-		const server_id_t id = (server_id_t)number(server, "id");
+	FOR_EACH_IN(server, &status->servers) {
+		const server_id_t id = server->id;
 		struct catalog_cert cert;
 		json_t *row = catalog_cert(h->catalog, id, &cert) ? cert_json(&cert) : json_object();
 		struct hint_report r;

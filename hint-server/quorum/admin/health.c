@@ -35,11 +35,12 @@ static bool voter_is_there(const struct hint *h, server_id_t id)
 	return v && hint_is_there(h, v);
 }
 
-static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t *status)
+static void judge_voter(const struct hint *h, const struct hint_voter *v, struct cluster_status *status)
 {
 	const server_id_t id = v->id;
 	const server_id_t unreached = unreached_lasting(h, &v->unreached);
-	struct problem p = {.server = id, .kind = "hint", .n = (uint64_t)(hint_log_stuck(h, v) / NSEC_SEC)};
+	struct problem p = {
+		.server = id, .kind = SERVER_HINT, .n = (uint64_t)(hint_log_stuck(h, v) / NSEC_SEC)};
 	uint64_t done, total;
 
 	if (hint_is_foreign(v)) {
@@ -64,14 +65,15 @@ static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t
 	problem_add(status, &p);
 }
 
-static void judge_voters(const struct hint *h, json_t *status)
+static void judge_voters(const struct hint *h, struct cluster_status *status)
 {
 	const char *why = h->node.why;
 
 	if (h->node.failed)
-		PROBLEM_ADD(status, HINT_FAILED, .server = h->config.server, .kind = "hint", .detail = why);
+		PROBLEM_ADD(status, HINT_FAILED, .server = h->config.server, .kind = SERVER_HINT,
+		            .detail = why);
 	if (!h->leader->elected)
-		PROBLEM_ADD(status, HINT_NOT_LEADER, .server = h->config.server, .kind = "hint");
+		PROBLEM_ADD(status, HINT_NOT_LEADER, .server = h->config.server, .kind = SERVER_HINT);
 	FOR_EACH_VOTER(h, v)
 		judge_voter(h, v, status);
 }
@@ -82,7 +84,7 @@ static bool is_well(struct hint *h, const struct catalog_server *s)
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 
-	return sess && health_serves(hint_server_state(h, s)) && !relay_lost(h, s->id) &&
+	return sess && state_is_not_missed(hint_server_state(h, s)) && !relay_lost(h, s->id) &&
 	       evidence_alive(h, sess);
 }
 
@@ -97,7 +99,7 @@ static unsigned cores_unwell(struct hint *h)
 }
 
 /* A core server that nobody reaches because it is down is named for that. */
-static void judge_links(struct hint *h, const struct sess *sess, json_t *status)
+static void judge_links(struct hint *h, const struct sess *sess, struct cluster_status *status)
 {
 	const unsigned n = sess->stats.unreached_n;
 	const server_id_t peer = unreached_lasting(h, &sess->unreached);
@@ -108,7 +110,7 @@ static void judge_links(struct hint *h, const struct sess *sess, json_t *status)
 		            .more = n ? n - 1 : 0);
 }
 
-static void judge_wait(struct hint *h, const struct sess *sess, json_t *status)
+static void judge_wait(struct hint *h, const struct sess *sess, struct cluster_status *status)
 {
 	const uint64_t ino = sess->stats.wait_ino;
 	char path[HEALTH_PATH_BYTES];
@@ -142,11 +144,11 @@ static enum problem_code why_down(struct hint *h, const struct catalog_server *s
 	return s->flags & CATALOG_SERVER_DRAINED ? PROBLEM_CORE_DOWN_DRAINING : PROBLEM_CORE_DOWN;
 }
 
-static void judge_server(struct hint *h, const struct catalog_server *s, json_t *status)
+static void judge_server(struct hint *h, const struct catalog_server *s, struct cluster_status *status)
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 
-	if (strcmp(hint_server_state(h, s), "drained") == 0 || restored_needs(h, s->id))
+	if (hint_server_state(h, s) == SERVER_DRAINED || restored_needs(h, s->id))
 		return;
 	if (!is_well(h, s)) {
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
@@ -173,14 +175,14 @@ static bool missed_restore(const struct hint *h, server_id_t id, bool core)
 	return core ? r.open : r.server != 0;
 }
 
-static void judge_refused(const struct hint *h, json_t *status)
+static void judge_refused(const struct hint *h, struct cluster_status *status)
 {
 	const struct timeline *t = &h->sessions.timeline;
 
 	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX; i++) {
 		const bool core = t->refused[i].kind == SERVER_CORE;
 		struct problem p = {core ? PROBLEM_CORE_OTHER_CATALOG : PROBLEM_ACCESS_OTHER_CATALOG,
-		                    .server = t->refused[i].server, .kind = core ? "core" : "access"};
+		                    .server = t->refused[i].server, .kind = core ? SERVER_CORE : SERVER_ACCESS};
 
 		if (!timeline_refuses(h, p.server))
 			continue;
@@ -191,7 +193,7 @@ static void judge_refused(const struct hint *h, json_t *status)
 	}
 }
 
-static void judge_servers(struct hint *h, json_t *status)
+static void judge_servers(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_server s = {0};
 
@@ -202,7 +204,7 @@ static void judge_servers(struct hint *h, json_t *status)
 
 /* --- the sum --- */
 
-static void add_notices(const struct hint *h, json_t *status)
+static void add_notices(const struct hint *h, struct cluster_status *status)
 {
 	char why[VOTE_WHY_BYTES];
 
@@ -213,7 +215,7 @@ static void add_notices(const struct hint *h, json_t *status)
 }
 
 /* Causes come before their effects. */
-void health_judge(struct hint *h, json_t *status, unsigned files_max)
+void health_judge(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	add_notices(h, status);
 	if (h->started)

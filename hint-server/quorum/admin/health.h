@@ -7,29 +7,30 @@
 #define FILES_COUNTED_MAX 20000u /* at 2 us each, while others wait */
 #define HEALTH_PATH_BYTES 512
 
-/* Adds them to a status that has its "servers" and "files". Looks at so many inodes. With fewer than
- * FILES_COUNTED_MAX it sets "partial" in "files" while it may have missed a problem. */
-void health_judge(struct hint *h, json_t *status, unsigned files_max);
+/* Adds them to a status that has its servers and files. Looks at so many inodes. With fewer than
+ * FILES_COUNTED_MAX it sets `partial` while it may have missed a problem. */
+void health_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
 /* Returns `out`: the file's path, or "inode N" if that would take long to find. */
 const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
 
 /* --- health_data.c --- */
-/* Space, sites and files; adds "crowded" to the status' "files". */
-void health_judge_data(struct hint *h, json_t *status, unsigned files_max);
-bool health_serves(const char *state); /* of hint_server_state() */
+/* Space, sites and files; sets `files_crowded`. */
+void health_judge_data(struct hint *h, struct cluster_status *status, unsigned files_max);
 
 /* --- health_local.c; project 0: of the whole cluster --- */
-void health_judge_local(struct hint *h, json_t *status, project_t project); /* also adds "durability" */
+/* Also adds "durability". */
+void health_judge_local(struct hint *h, struct cluster_status *status, project_t project);
 const char *health_local_exception(struct hint *h, project_t project); /* to follow a text on safety; or "" */
 
 /* --- health_snapshots.c; likewise --- */
-void health_judge_snapshots(struct hint *h, json_t *status, project_t project); /* also adds "snapshots" */
+/* Also adds "snapshots". */
+void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project);
 bool health_rollback_interrupted(struct hint *h, uint64_t ino);
 
 /* --- health_drill.c --- */
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
-void health_judge_drills(struct hint *h, json_t *status);
+void health_judge_drills(struct hint *h, struct cluster_status *status);
 
 /* --- health_pages.c, health_stalls.c --- */
-void health_judge_stalls(struct hint *h, json_t *status);
-void health_judge_pages(struct hint *h, json_t *status);
+void health_judge_stalls(struct hint *h, struct cluster_status *status);
+void health_judge_pages(struct hint *h, struct cluster_status *status);

@@ -1,6 +1,5 @@
 /* Problems of the stored data: replicas that lag, space, sites, and where files lie. */
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -9,12 +8,7 @@
 #define NEARLY_FULL_PART 20 /* less than one part in so many is left */
 #define LOW_PART 10
 
-bool health_serves(const char *state)
-{
-	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
-}
-
-static void judge_repairs(struct hint *h, json_t *status)
+static void judge_repairs(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_server s = {0};
 	uint64_t stale = 0;
@@ -32,7 +26,7 @@ static void judge_repairs(struct hint *h, json_t *status)
 
 /* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
  * three disks has all data, so until then only a larger disk helps. */
-static void judge_space(struct hint *h, json_t *status)
+static void judge_space(struct hint *h, struct cluster_status *status)
 {
 	const bool few = catalog_map(h->catalog)->servers < REPLICAS;
 	struct catalog_server s = {0};
@@ -64,7 +58,7 @@ static bool site_serves(struct hint *h, uint16_t site)
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		if (s.kind != SERVER_CORE || s.site != site)
 			continue;
-		if (health_serves(hint_server_state(h, &s)))
+		if (state_is_not_missed(hint_server_state(h, &s)))
 			return true;
 		cores = true;
 	}
@@ -72,7 +66,7 @@ static bool site_serves(struct hint *h, uint16_t site)
 }
 
 /* A flush needs two sites of its file, unless the file has only one. */
-static void judge_sites(struct hint *h, json_t *status)
+static void judge_sites(struct hint *h, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
 	char *names = NULL, *old;
@@ -96,23 +90,19 @@ static void judge_sites(struct hint *h, json_t *status)
 	mem_free(names);
 }
 
-static void judge_files(const json_t *files, json_t *status, bool three)
+static void judge_files(struct cluster_status *status, bool three)
 {
-	const uint64_t stale = (uint64_t)json_integer_value(json_object_get(files, "stale"));
-	const uint64_t unclean = (uint64_t)json_integer_value(json_object_get(files, "unclean"));
-	const uint64_t lost = (uint64_t)json_integer_value(json_object_get(files, "lost"));
-
-	if (stale)
-		PROBLEM_ADD(status, FILES_STALE, .n = stale);
-	if (unclean)
-		PROBLEM_ADD(status, FILES_UNCLEAN, .n = unclean);
-	if (lost)
-		PROBLEM_ADD(status, FILES_LOST, .n = lost,
+	if (status->files_stale)
+		PROBLEM_ADD(status, FILES_STALE, .n = status->files_stale);
+	if (status->files_unclean)
+		PROBLEM_ADD(status, FILES_UNCLEAN, .n = status->files_unclean);
+	if (status->files_lost)
+		PROBLEM_ADD(status, FILES_LOST, .n = status->files_lost,
 		            .detail = three ? "two of three disks" : "the disks that had the newest data");
 }
 
 /* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
-static void count_crowded_briefly(struct hint *h, json_t *files, unsigned files_max,
+static void count_crowded_briefly(struct hint *h, struct cluster_status *status, unsigned files_max,
                                   struct catalog_crowded *out)
 {
 	struct admin_term *t = &h->leader->admin;
@@ -122,18 +112,18 @@ static void count_crowded_briefly(struct hint *h, json_t *files, unsigned files_
 		return;
 	t->uncrowded_to = out->last;
 	t->uncrowded += files_max;
-	admin_put_bool(files, "partial", true);
+	STATUS_SET(status, partial, true);
 }
 
-static void judge_placement(struct hint *h, json_t *files, json_t *status, unsigned files_max)
+static void judge_placement(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	const struct map *map = catalog_map(h->catalog);
 	struct catalog_crowded crowded = {0};
 	char why[64];
 
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
-		admin_put(files, "crowded",
-		          sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
+		STATUS_SET(status, files_crowded,
+		           sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
 		if (map->servers == 0)
 			PROBLEM_ADD(status, TOO_FEW_CORES, .detail = "there is no core server");
 		return;
@@ -142,22 +132,20 @@ static void judge_placement(struct hint *h, json_t *files, json_t *status, unsig
 	if (map->servers < REPLICAS)
 		PROBLEM_ADD(status, TOO_FEW_CORES, .detail = why);
 	if (sites_with_cores(map) >= REPLICAS && files_max < FILES_COUNTED_MAX)
-		count_crowded_briefly(h, files, files_max, &crowded);
+		count_crowded_briefly(h, status, files_max, &crowded);
 	else if (sites_with_cores(map) >= REPLICAS)
 		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
-	admin_put(files, "crowded", crowded.files);
+	STATUS_SET(status, files_crowded, crowded.files);
 	if (crowded.files)
 		PROBLEM_ADD(status, FILES_CROWDED, .ino = crowded.first, .n = crowded.files,
 		            .more = crowded.more);
 }
 
-void health_judge_data(struct hint *h, json_t *status, unsigned files_max)
+void health_judge_data(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
-	json_t *files = json_object_get(status, "files");
-
 	judge_repairs(h, status);
 	judge_space(h, status);
 	judge_sites(h, status);
-	judge_files(files, status, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
-	judge_placement(h, files, status, files_max);
+	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
+	judge_placement(h, status, files_max);
 }

@@ -1,5 +1,5 @@
 /* Drills in the status: which problems are the present one's own, and whether the last one has passed. */
-#include "common/server/admin.h"
+#include "common/base/mem.h"
 #include "hint-server/catalog/drills.h"
 #include "hint-server/quorum/admin/drill.h"
 #include "hint-server/quorum/admin/health.h"
@@ -11,38 +11,39 @@ static const char remedy[] =
 	"wait: a drill has caused this, and ends it by itself; distcloud drill stop ends it now";
 
 /* Servers go on writing without the targets, so replicas become stale. */
-static bool is_caused(const json_t *running, const json_t *problem)
+static bool is_caused(const json_t *running, const struct status_problem *p)
 {
-	return drill_lists(running, "targets", drill_number(problem, "server")) ||
-	       problem_is(problem, PROBLEM_FILES_STALE) || problem_is(problem, PROBLEM_BLOCKS_STALE);
+	return drill_lists(running, "targets", p->server) || p->code == PROBLEM_FILES_STALE ||
+	       p->code == PROBLEM_BLOCKS_STALE;
 }
 
-static void mark(json_t *problem)
+static void mark(struct cluster_status *status, struct status_problem *p)
 {
-	admin_put_bool(problem, "drill", true);
-	admin_put_text(problem, "remedy", remedy);
-	(void)json_object_set_new(problem, "text", json_sprintf("%s (drill)", drill_text(problem, "text")));
+	char *text = mem_printf("%s (drill)", p->text);
+
+	STATUS_SET(p, drill, true);
+	STATUS_SET(p, remedy, remedy);
+	STATUS_SET_TEXT(status, p, text, text);
+	mem_free(text);
 }
 
 /* A check may stand for a whole machine or site, and then names no server. */
-static void mark_problems(json_t *status, const json_t *running)
+static void mark_problems(struct cluster_status *status, const json_t *running)
 {
 	bool all = true;
-	json_t *p;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "problems"), i, p) {
+	FOR_EACH_IN(p, &status->problems) {
 		all &= is_caused(running, p);
 		if (is_caused(running, p))
-			mark(p);
+			mark(status, p);
 	}
-	json_array_foreach(json_object_get(status, "checks"), i, p)
-		if (problem_severity(p) >= SEVERITY_ERROR && (all || is_caused(running, p)))
-			mark(p);
+	FOR_EACH_IN(p, &status->checks)
+		if (p->severity >= SEVERITY_ERROR && (all || is_caused(running, p)))
+			mark(status, p);
 	problems_sum_up(status);
 }
 
-static void judge_reports(json_t *status, const json_t *failed, const json_t *last)
+static void judge_reports(struct cluster_status *status, const json_t *failed, const json_t *last)
 {
 	const char *result = drill_text(last, "result");
 
@@ -55,7 +56,7 @@ static void judge_reports(json_t *status, const json_t *failed, const json_t *la
 		            .detail = drill_text(last, "why"));
 }
 
-static void judge_schedule(struct hint *h, json_t *status, const json_t *schedule)
+static void judge_schedule(struct hint *h, struct cluster_status *status, const json_t *schedule)
 {
 	const uint64_t now = drill_now_ms(h), since = now - MIN(now, drill_number(schedule, "turn_ms"));
 
@@ -64,7 +65,7 @@ static void judge_schedule(struct hint *h, json_t *status, const json_t *schedul
 		            .other = drill_text(schedule, "at"));
 }
 
-void health_judge_drills(struct hint *h, json_t *status)
+void health_judge_drills(struct hint *h, struct cluster_status *status)
 {
 	const json_t *running;
 	json_t *state;
@@ -80,5 +81,5 @@ void health_judge_drills(struct hint *h, json_t *status)
 		mark_problems(status, running);
 	judge_reports(status, json_object_get(state, "failed"), json_object_get(state, "last"));
 	judge_schedule(h, status, json_object_get(state, "schedule"));
-	(void)json_object_set_new(status, "drill", state);
+	status_take(status, "drill", state); /* the catalog stores it as JSON */
 }

@@ -38,7 +38,8 @@ static bool note_waiting(struct hint *h, struct waiting *w, const struct catalog
 	return json_integer_value(json_object_get(w->groups, key)) == 1;
 }
 
-static void judge_waiting(struct hint *h, json_t *status, const struct waiting *w, enum problem_code code)
+static void judge_waiting(struct hint *h, struct cluster_status *status, const struct waiting *w,
+                          enum problem_code code)
 {
 	char path[HEALTH_PATH_BYTES], bound[24], sites[REPORT_SITE_BYTES + 32];
 
@@ -79,7 +80,7 @@ static json_t *values_of(json_t *object)
 	return list;
 }
 
-static void judge_logs(struct hint *h, json_t *status, json_t *o, project_t project)
+static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o, project_t project)
 {
 	struct waiting away = {.groups = json_object()}, lost = {.groups = json_object()};
 	struct waiting all = {.groups = json_object()};
@@ -106,7 +107,7 @@ static void judge_logs(struct hint *h, json_t *status, json_t *o, project_t proj
 	judge_waiting(h, status, &away, PROBLEM_HOME_AWAY);
 	judge_waiting(h, status, &lost, PROBLEM_HOME_LOST);
 	admin_put(o, "logs", logs);
-	admin_put(o, "waiting_files", all.files);
+	STATUS_SET(status, local_waiting, all.files);
 	admin_put(o, "waiting_groups", json_object_size(all.groups));
 	(void)json_object_set_new(o, "waiting", named);
 	(void)json_object_set_new(o, "homes", values_of(homes));
@@ -115,7 +116,7 @@ static void judge_logs(struct hint *h, json_t *status, json_t *o, project_t proj
 	json_decref(away.groups);
 }
 
-static void judge_lag(struct hint *h, json_t *status, json_t *o, project_t project)
+static void judge_lag(struct hint *h, struct cluster_status *status, project_t project)
 {
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_server s = {0};
@@ -129,11 +130,11 @@ static void judge_lag(struct hint *h, json_t *status, json_t *o, project_t proje
 			continue;
 		most = MAX(most, beat->behind_ms);
 		if (beat->behind_ms > local_group(h, beat->behind_group).bound_ms + LATE_AFTER_MS)
-			PROBLEM_ADD(status, COMMITS_BEHIND, .server = s.id, .kind = "access",
+			PROBLEM_ADD(status, COMMITS_BEHIND, .server = s.id, .kind = SERVER_ACCESS,
 			            .n = beat->behind_ms / 1000, .other = hint_site_name(h, s.site),
 			            .name = health_path(h, beat->behind_group, path));
 	}
-	admin_put(o, "behind_ms", most);
+	STATUS_SET(status, local_behind_ms, most);
 }
 
 static bool group_next(struct hint *h, project_t project, struct catalog_group *g)
@@ -143,7 +144,7 @@ static bool group_next(struct hint *h, project_t project, struct catalog_group *
 	return catalog_group_next(h->catalog, after, g) && project_sees(project, g->ino);
 }
 
-static void judge_takeovers(struct hint *h, json_t *status, project_t project)
+static void judge_takeovers(struct hint *h, struct cluster_status *status, project_t project)
 {
 	const uint64_t now = h->env->wall(h->env), minute = 60 * (uint64_t)NSEC_SEC;
 	struct catalog_group g = {0}, last = {0};
@@ -184,16 +185,16 @@ const char *health_local_exception(struct hint *h, project_t project)
 	return "";
 }
 
-void health_judge_local(struct hint *h, json_t *status, project_t project)
+void health_judge_local(struct hint *h, struct cluster_status *status, project_t project)
 {
 	json_t *o;
 
 	if (!catalog_settings(h->catalog))
 		return;
 	o = json_object();
-	admin_put(o, "groups", count_groups(h, project));
+	STATUS_SET(status, local_groups, count_groups(h, project));
 	judge_logs(h, status, o, project);
-	judge_lag(h, status, o, project);
+	judge_lag(h, status, project);
 	judge_takeovers(h, status, project);
-	(void)json_object_set_new(status, "durability", o);
+	(void)json_object_set_new(status->other, "durability", o);
 }

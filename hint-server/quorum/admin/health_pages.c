@@ -40,7 +40,8 @@ static struct report_page *collect(struct hint *h, size_t *n)
 
 /* An attribute record is never lost: a recovery makes a new one. Nor is an intent log, which only
  * repeats writes. */
-static bool judge_page(struct hint *h, json_t *status, const struct report_page *p, size_t servers)
+static bool judge_page(struct hint *h, struct cluster_status *status, const struct report_page *p,
+                       size_t servers)
 {
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_inode i;
@@ -53,7 +54,7 @@ static bool judge_page(struct hint *h, json_t *status, const struct report_page 
 	return true;
 }
 
-void health_judge_pages(struct hint *h, json_t *status)
+void health_judge_pages(struct hint *h, struct cluster_status *status)
 {
 	size_t n, same;
 	struct report_page *all = collect(h, &n);

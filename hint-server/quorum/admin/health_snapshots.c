@@ -47,7 +47,8 @@ static void count(void *ctx, const struct schedule *s)
 	                                                schedule_state_word(state), "why", admin_text(s->why)));
 }
 
-static void judge(json_t *status, const struct tally *t, enum schedule_state state, enum problem_code code)
+static void judge(struct cluster_status *status, const struct tally *t, enum schedule_state state,
+                  enum problem_code code)
 {
 	const struct schedule *s = &t->first[state];
 	char path[SCHEDULE_PATH_BYTES];
@@ -89,7 +90,7 @@ bool health_rollback_interrupted(struct hint *h, uint64_t ino)
 	return t.n > 0;
 }
 
-static void judge_rollbacks(struct hint *h, json_t *status, project_t project)
+static void judge_rollbacks(struct hint *h, struct cluster_status *status, project_t project)
 {
 	struct interrupted t = {.h = h};
 
@@ -99,7 +100,7 @@ static void judge_rollbacks(struct hint *h, json_t *status, project_t project)
 }
 
 /* After a restore, restored_judge() counts them with the other damaged files. */
-static void judge_damaged(struct hint *h, json_t *status, project_t project)
+static void judge_damaged(struct hint *h, struct cluster_status *status, project_t project)
 {
 	uint64_t ino = project ? project_root(project) : 0, first = 0;
 	char path[HEALTH_PATH_BYTES];
@@ -128,7 +129,7 @@ static uint64_t retained(struct hint *h)
 	return bytes;
 }
 
-void health_judge_snapshots(struct hint *h, json_t *status, project_t project)
+void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project)
 {
 	struct tally t = {.h = h, .now_s = h->env->wall(h->env) / (uint64_t)NSEC_SEC};
 	json_t *o;
@@ -146,5 +147,5 @@ void health_judge_snapshots(struct hint *h, json_t *status, project_t project)
 	admin_put(o, "schedules", t.all);
 	if (!project)
 		admin_put(o, "retained_bytes", retained(h));
-	(void)json_object_set_new(status, "snapshots", o);
+	(void)json_object_set_new(status->other, "snapshots", o);
 }

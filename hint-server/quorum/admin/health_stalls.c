@@ -10,7 +10,7 @@ static const enum problem_code codes[] = {
 	[SETBACK_UNCLEAN] = PROBLEM_STALL_UNCLEAN,     [SETBACK_UNTAKEN] = PROBLEM_STALL_UNTAKEN,
 };
 
-static void judge(struct hint *h, json_t *status, bool moves)
+static void judge(struct hint *h, struct cluster_status *status, bool moves)
 {
 	struct setback s = stalls_find(h, moves);
 	char path[HEALTH_PATH_BYTES];
@@ -19,12 +19,12 @@ static void judge(struct hint *h, json_t *status, bool moves)
 		return;
 	if (s.cause == SETBACK_REFUSED && space_is_full(h, s.server)) /* copies ask for no space first */
 		s.cause = SETBACK_NO_SPACE;
-	problem_add(status, &(const struct problem){codes[s.cause], .server = s.server, .kind = "core",
+	problem_add(status, &(const struct problem){codes[s.cause], .server = s.server, .kind = SERVER_CORE,
 	                                            .ino = s.ino, .name = health_path(h, s.ino, path),
 	                                            .other = moves ? "move" : "repair"});
 }
 
-void health_judge_stalls(struct hint *h, json_t *status)
+void health_judge_stalls(struct hint *h, struct cluster_status *status)
 {
 	judge(h, status, false);
 	judge(h, status, true);

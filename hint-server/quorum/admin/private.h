@@ -1,6 +1,7 @@
 /* The inside of admin/. */
 #pragma once
 
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/state.h"
 
 /* --- admin.c --- */
@@ -23,7 +24,7 @@ json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] 
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
 
 /* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
-void certs_warn(struct hint *h, json_t *status); /* by the catalog and the servers' reports */
+void certs_warn(struct hint *h, struct cluster_status *status); /* by the catalog and the servers' reports */
 json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_mode(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status);
@@ -31,7 +32,8 @@ json_t *certs_run_renew(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status);
 
 /* --- drain_fit.c --- */
-void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a link between two rooms */
+/* The problem of a link between two rooms. */
+void safety_judge_verdict(struct hint *h, struct cluster_status *status);
 /* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
  * for another reason. */
@@ -87,7 +89,7 @@ json_t *project_run(void *ctx, const json_t *args, enum status *status);
 json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
 json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
 json_t *project_status_json(struct hint *h, project_t number, enum status *status); /* for its members */
-void projects_warn(struct hint *h, json_t *status);
+void projects_warn(struct hint *h, struct cluster_status *status);
 /* As drain_does_not_fit(), if a project would have no core server left. */
 char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
 
@@ -95,8 +97,9 @@ char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
 
 const char *safety_in(struct hint *h, uint64_t sites); /* what the next failure costs files in these sites */
 /* Adds "safety" to a status that has its "files", and the problems that it finds. */
-void safety_judge(struct hint *h, json_t *status);
-void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a link between two rooms */
+void safety_judge(struct hint *h, struct cluster_status *status);
+/* The problem of a link between two rooms. */
+void safety_judge_verdict(struct hint *h, struct cluster_status *status);
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
  * mem_free(). NULL: nothing. */
 char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
@@ -106,7 +109,7 @@ bool certs_leads(struct hint *h); /* it leads, and may propose changes of certif
 void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
 
 /* --- hosts.c --- */
-void reports_add(const struct hint *h, json_t *servers); /* the keys that problems_of_servers() reads */
+void reports_add(const struct hint *h, struct cluster_status *status); /* what problems_of_servers() reads */
 
 /* --- join.c --- */
 /* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
@@ -114,7 +117,7 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 
 /* --- rebuilds.c --- */
 /* Adds "rebuilding": the ids of the core servers whose new disks may not have all their data yet. */
-void rebuilds_add(struct hint *h, json_t *status);
+void rebuilds_add(struct hint *h, struct cluster_status *status);
 /* The verb "rebuilds", which tells for certain, by some files at a time: {"after": 0, or the last "next"} ->
  * {"rebuilding", "next": 0 at the end} */
 json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status);
@@ -127,21 +130,23 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 /* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
 json_t *restored_run(void *ctx, const json_t *args, enum status *status);
 /* Adds "restore" to the status of a catalog that was restored, and what is left to do as problems. */
-void restored_judge(struct hint *h, json_t *status, unsigned files_max);
+void restored_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
 /* True if restored_judge() says that this core server has to return, or be replaced under its id. */
 bool restored_needs(struct hint *h, server_id_t id);
 
 /* --- status.c --- */
-const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
+enum server_state hint_server_state(const struct hint *h, const struct catalog_server *s);
+/* Lists it with what a project's member may know of it. */
+struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
+                                      const struct catalog_server *s);
 
 /* --- vote.c --- */
 /* The verb "vote": {"servers": [{"id", "goal", "addr"}], "watch": bool}, as in hint_vote() -> {"state": "done"|
  * "under-way"|"again", "waits": a sentence unless it is done, "voters": [id]}. */
 json_t *vote_run(void *ctx, const json_t *args, enum status *status);
-const char *vote_goal_name(enum hint_goal goal);
 
 /* --- upgrade.c --- */
 /* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
 json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);
 /* Adds "level", and a warning for each server that is refused as too old. */
-void level_add_status(const struct hint *h, json_t *root);
+void level_add_status(const struct hint *h, struct cluster_status *status);

@@ -58,34 +58,32 @@ static json_t *brief_json(struct hint *h, const struct catalog_project *p)
 	return o;
 }
 
-static json_t *server_json(struct hint *h, const struct catalog_server *s)
-{
-	json_t *o = json_object();
-
-	admin_put(o, "id", s->id);
-	admin_put_text(o, "kind", s->kind == SERVER_CORE ? "core" : "access");
-	admin_put_text(o, "site", hint_site_name(h, s->site));
-	admin_put_text(o, "addr", s->addr);
-	admin_put_text(o, "state", hint_server_state(h, s));
-	return o;
-}
-
 /* Its access servers; with_cores: and the core servers that may store it. */
-static json_t *servers_json(struct hint *h, project_t number, bool with_cores)
+static void add_servers(struct hint *h, struct cluster_status *status, project_t number, bool with_cores)
 {
 	const struct map *map = catalog_map(h->catalog);
 	struct catalog_server s = {0};
-	json_t *list = json_array();
 	struct catalog_cert cert;
 
+	LIST_BEGIN(&status->servers);
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const bool member = sess_project(h, s.session) == number ||
 		                    (catalog_cert(h->catalog, s.id, &cert) && cert.project == number);
 
 		if (s.kind == SERVER_CORE ? with_cores && map_allows_site(map, project_root(number), s.site)
 		                          : member)
-			(void)json_array_append_new(list, server_json(h, &s));
+			hint_add_server(h, status, &s);
 	}
+}
+
+static json_t *members_json(struct hint *h, project_t number)
+{
+	struct cluster_status *members = status_new();
+	json_t *list;
+
+	add_servers(h, members, number, false);
+	list = servers_to_json(&members->servers);
+	status_free(members);
 	return list;
 }
 
@@ -108,7 +106,7 @@ static json_t *full_json(struct hint *h, const struct catalog_project *p)
 	admin_put_bool(o, "old_sites_in_use", catalog_places_by_old_sites(h->catalog, p->number));
 	admin_put_bool(o, "isolated", tls.mode == TLS_DEMANDED);
 	(void)json_object_set_new(o, "nfs", networks);
-	(void)json_object_set_new(o, "members", servers_json(h, p->number, false));
+	(void)json_object_set_new(o, "members", members_json(h, p->number));
 	return o;
 }
 
@@ -145,7 +143,8 @@ json_t *project_run_show(void *ctx, const json_t *args, enum status *status)
 /* --- status --- */
 
 /* full: only if it is used up, and otherwise only if it nearly is. */
-static void warn_of_quota(json_t *status, struct problem p, uint64_t used, uint64_t most, bool full)
+static void warn_of_quota(struct cluster_status *status, struct problem p, uint64_t used, uint64_t most,
+                          bool full)
 {
 	if (!most || used < most / 100 * NEARLY_PERCENT + DIV_UP(most % 100 * NEARLY_PERCENT, 100))
 		return;
@@ -155,7 +154,7 @@ static void warn_of_quota(json_t *status, struct problem p, uint64_t used, uint6
 		problem_add(status, &p);
 }
 
-static void warn(struct hint *h, const struct catalog_project *p, json_t *status, bool full)
+static void warn(struct hint *h, const struct catalog_project *p, struct cluster_status *status, bool full)
 {
 	const struct problem bytes = {.name = p->name, .detail = "bytes", .other = "quota SIZE"};
 	const struct problem files = {.name = p->name, .detail = "files", .other = "files NUMBER"};
@@ -169,32 +168,29 @@ static void warn(struct hint *h, const struct catalog_project *p, json_t *status
 }
 
 /* Those that are full come first, so that no others push them off the list. */
-void projects_warn(struct hint *h, json_t *status)
+void projects_warn(struct hint *h, struct cluster_status *status)
 {
-	const json_t *warnings = json_object_get(status, "warnings");
-	const size_t most = json_array_size(warnings) + WARNINGS_MAX;
+	const size_t most = status->warnings.n + WARNINGS_MAX;
 
 	for (int full = 1; full >= 0; full--) {
 		struct catalog_project p = {0};
 
-		while (json_array_size(warnings) < most && catalog_project_next(h->catalog, p.number, &p))
+		while (status->warnings.n < most && catalog_project_next(h->catalog, p.number, &p))
 			warn(h, &p, status, full);
 	}
 }
 
-static void judge_project(struct hint *h, project_t number, json_t *root)
+static void judge_project(struct hint *h, project_t number, struct cluster_status *root)
 {
 	uint64_t ino = project_root(number);
 	unsigned lagging = 0;
-	const json_t *s;
-	size_t i;
 
-	json_array_foreach(json_object_get(root, "servers"), i, s) {
-		const bool core = strcmp(json_string_value(json_object_get(s, "kind")), "core") == 0;
+	FOR_EACH_IN(s, &root->servers) {
+		const bool core = s->kind == SERVER_CORE;
 		const struct problem p = {core ? PROBLEM_PROJECT_CORE_DOWN : PROBLEM_PROJECT_ACCESS_DOWN,
-		                          .server = (server_id_t)json_integer_value(json_object_get(s, "id"))};
+		                          .server = s->id};
 
-		if (!health_serves(json_string_value(json_object_get(s, "state"))))
+		if (!state_is_not_missed(s->state))
 			problem_add(root, &p);
 	}
 	while (lagging < LAGGING_MAX && catalog_repair_next(h->catalog, ino, &ino) &&
@@ -207,20 +203,25 @@ static void judge_project(struct hint *h, project_t number, json_t *root)
 json_t *project_status_json(struct hint *h, project_t number, enum status *status)
 {
 	struct catalog_project p;
-	json_t *root;
+	struct cluster_status *root;
+	json_t *o;
 
 	if (!h->leader->elected)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (!catalog_project(h->catalog, number, &p))
 		return admin_refuse(status, STATUS_NOT_FOUND, "this machine's project was removed");
-	root = json_pack("{s:o, s:o}", "project", full_json(h, &p), "servers", servers_json(h, number, true));
+	root = status_new();
+	(void)json_object_set_new(root->other, "project", full_json(h, &p));
+	add_servers(h, root, number, true);
 	problems_begin(root);
 	judge_project(h, number, root);
 	health_judge_local(h, root, number);
 	health_judge_snapshots(h, root, number);
 	warn(h, &p, root, true);
 	warn(h, &p, root, false);
-	if (json_array_size(json_object_get(root, "problems")) > 0)
-		admin_put_text(root, "health", "degraded");
-	return root;
+	if (root->problems.n > 0)
+		STATUS_SET(root, health, "degraded");
+	o = status_to_json(root);
+	status_free(root);
+	return o;
 }

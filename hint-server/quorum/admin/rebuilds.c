@@ -59,13 +59,13 @@ static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *id
 	mem_free(fresh);
 }
 
-void rebuilds_add(struct hint *h, json_t *status)
+void rebuilds_add(struct hint *h, struct cluster_status *status)
 {
 	json_t *ids = json_array();
 	uint64_t ino = 0;
 
 	find_lacking(h, &ino, true, ids);
-	(void)json_object_set_new(status, "rebuilding", ids);
+	(void)json_object_set_new(status->other, "rebuilding", ids);
 }
 
 json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status)

@@ -10,7 +10,7 @@ static bool is_awaited(const struct catalog_server *s)
 
 static bool is_missed(const struct hint *h, const struct catalog_server *s)
 {
-	return is_awaited(s) && strcmp(hint_server_state(h, s), "drained") != 0;
+	return is_awaited(s) && hint_server_state(h, s) != SERVER_DRAINED;
 }
 
 /* A file with three sites is recovered, and moves, only with two of them. */
@@ -86,7 +86,7 @@ json_t *restored_run(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-static void judge_damaged(struct hint *h, json_t *status, unsigned files_max)
+static void judge_damaged(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	struct problem p = {.code = PROBLEM_FILES_DAMAGED};
 
@@ -97,14 +97,14 @@ static void judge_damaged(struct hint *h, json_t *status, unsigned files_max)
 		problem_add(status, &p);
 }
 
-void restored_judge(struct hint *h, json_t *status, unsigned files_max)
+void restored_judge(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	const struct catalog_restored r = catalog_restored(h->catalog);
 	struct catalog_server s = {0};
 
 	if (!r.server)
 		return;
-	(void)json_object_set_new(status, "restore", restored_json(h));
+	(void)json_object_set_new(status->other, "restore", restored_json(h));
 	if (r.open)
 		PROBLEM_ADD(status, RESTORE_OPEN, .n = r.server);
 	while (catalog_server_next(h->catalog, s.id, &s))

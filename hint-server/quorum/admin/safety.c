@@ -78,7 +78,8 @@ static bool is_away(struct hint *h, uint16_t site)
 }
 
 /* `other`: the second data site, if there are two. */
-static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n, json_t *status)
+static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n,
+                        struct cluster_status *status)
 {
 	const char *name = hint_site_name(h, site);
 
@@ -90,7 +91,7 @@ static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t 
 		PROBLEM_ADD(status, ALONE, .site = name, .n = n);
 }
 
-static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *status)
+static uint64_t judge_sites_alone(struct hint *h, json_t *safety, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
 	json_t *by_site = json_object();
@@ -112,7 +113,7 @@ static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *status
 	return all;
 }
 
-static void judge_link_checks(struct hint *h, json_t *status)
+static void judge_link_checks(struct hint *h, struct cluster_status *status)
 {
 	uint16_t two[2];
 
@@ -123,7 +124,7 @@ static void judge_link_checks(struct hint *h, json_t *status)
 			PROBLEM_ADD(status, LINK_UNCHECKED, .name = hint_site_name(h, two[i]));
 }
 
-void safety_judge_verdict(struct hint *h, json_t *status)
+void safety_judge_verdict(struct hint *h, struct cluster_status *status)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
 	uint16_t two[2];
@@ -135,11 +136,11 @@ void safety_judge_verdict(struct hint *h, json_t *status)
 
 /* --- the sum --- */
 
-static void judge_growth(struct hint *h, json_t *files, json_t *status)
+static void judge_growth(struct hint *h, struct cluster_status *status)
 {
 	const struct moves *m = &h->leader->jobs.moves;
 
-	admin_put(files, "growing", m->left.grow);
+	STATUS_SET(status, files_growing, m->left.grow);
 	if (m->left.grow)
 		PROBLEM_ADD(status, FILES_GROWING, .n = m->left.grow);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
@@ -165,22 +166,16 @@ static json_t *narrow_projects(struct hint *h, unsigned sites)
 }
 
 /* What the next failure costs is less than the shape promises while anything is amiss with the data. */
-static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
+static char *sum_up(struct hint *h, struct map_safety n, const struct problem_list *problems)
 {
 	const char *shape = describe_now(h, n), *first = NULL;
 	unsigned votes = 0;
-	json_t *p;
-	size_t i;
 
-	json_array_foreach(problems, i, p) {
-		const char *about = json_string_value(json_object_get(p, "about"));
-
-		if (json_string_length(json_object_get(p, "site")) > 0)
-			return mem_printf("%s; if %s is lost now, those writes are lost",
-			                  json_string_value(json_object_get(p, "text")),
-			                  json_string_value(json_object_get(p, "site")));
-		if (!first && (strcmp(about, "data") == 0 || strcmp(about, "placement") == 0))
-			first = json_string_value(json_object_get(p, "text"));
+	FOR_EACH_IN(p, problems) {
+		if (*p->site)
+			return mem_printf("%s; if %s is lost now, those writes are lost", p->text, p->site);
+		if (!first && (p->about == ABOUT_DATA || p->about == ABOUT_PLACEMENT))
+			first = p->text;
 	}
 	FOR_EACH_VOTER(h, v)
 		votes += v->vote;
@@ -190,24 +185,25 @@ static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
 	                               "and with its catalog all names are lost" : "");
 }
 
-void safety_judge(struct hint *h, json_t *status)
+void safety_judge(struct hint *h, struct cluster_status *status)
 {
 	const struct map_safety n = map_safety(catalog_map(h->catalog));
-	json_t *files = json_object_get(status, "files"), *o = json_object();
+	json_t *o = json_object();
 	char *text;
 
-	admin_put(files, "alone", judge_sites_alone(h, o, status));
+	STATUS_SET(status, files_alone, judge_sites_alone(h, o, status));
 	judge_link_checks(h, status);
-	judge_growth(h, files, status);
+	judge_growth(h, status);
 	if (n.sites == 1 || n.sites == 2)
 		PROBLEM_ADD(status, FEW_SITES, .detail = describe_now(h, n));
-	text = sum_up(h, n, json_object_get(status, "problems"));
-	admin_put_text(o, "text", text);
+	text = sum_up(h, n, &status->problems);
+	STATUS_SET_TEXT(status, status, safety, text);
 	mem_free(text);
 	(void)json_object_set_new(o, "narrow_projects", narrow_projects(h, n.sites));
-	admin_put(o, "copies", n.copies);
-	admin_put(o, "machines", n.machines);
-	admin_put(o, "sites", n.sites);
+	STATUS_SET(status, copies, n.copies);
+	STATUS_SET(status, machines, n.machines);
+	STATUS_SET(status, sites, n.sites);
+	STATUS_SET_TEXT(status, status, verdict, hint_site_name(h, catalog_policy(h->catalog).verdict));
 	(void)json_object_set_new(o, "policy", policy_json(h));
-	(void)json_object_set_new(status, "safety", o);
+	(void)json_object_set_new(status->other, "safety", o);
 }

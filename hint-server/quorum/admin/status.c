@@ -1,4 +1,4 @@
-/* What `distcloud status` prints, as JSON; health.c finds the problems. Complete only on the leader. */
+/* What `distcloud status` prints; health.c finds the problems. Complete only on the leader. */
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/health.h"
@@ -55,7 +55,7 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 /* --- votes --- */
 
 /* Warns if one site alone has so many votes that the others have no majority without it. */
-static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *root)
+static void warn_of_one_site(const struct hint *h, unsigned votes, struct cluster_status *status)
 {
 	FOR_EACH_VOTER(h, v) {
 		uint16_t site = hint_voter_site(h, v);
@@ -71,125 +71,127 @@ static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *root)
 		if (before || !v->vote || votes == 1 || votes - here > votes / 2)
 			continue;
 		snprintf(share, sizeof(share), "%u of %u", here, votes);
-		PROBLEM_ADD(root, VOTES_IN_ONE_SITE, .name = hint_site_name(h, site), .detail = share);
+		PROBLEM_ADD(status, VOTES_IN_ONE_SITE, .name = hint_site_name(h, site), .detail = share);
 	}
 }
 
 /* How far this voter is with a copy of the catalog. */
-static void add_copy(const struct hint *h, const struct hint_voter *v, json_t *vote)
+static void add_copy(const struct hint *h, const struct hint_voter *v, struct status_vote *vote)
 {
 	uint64_t done, total;
-	json_t *o;
 
 	if (!h->leader->elected || !snapshots_progress(h->snapshots, v->id, &done, &total))
 		return;
-	o = json_object();
-	admin_put(o, "done", done);
-	admin_put(o, "total", total);
-	(void)json_object_set_new(vote, "copy", o);
+	STATUS_SET(vote, copy_done, done);
+	STATUS_SET(vote, copy_total, total);
 }
 
-static void add_votes(const struct hint *h, json_t *root)
+static void add_votes(const struct hint *h, struct cluster_status *status)
 {
-	json_t *list = json_array();
 	unsigned votes = 0, alive = 0, needed;
 	char detail[DETAIL_BYTES];
 
+	LIST_BEGIN(&status->votes);
 	FOR_EACH_VOTER(h, v) {
-		json_t *o = json_object();
+		struct status_vote *o = status_add_vote(status);
 		bool here = hint_is_there(h, v);
 
-		admin_put(o, "id", v->id);
-		admin_put_text(o, "addr", v->addr);
-		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
-		admin_put_bool(o, "vote", v->vote);
-		admin_put_text(o, "goal", vote_goal_name(v->goal));
-		admin_put_bool(o, "heard", here);
-		admin_put_bool(o, "full", reserve_full(h, v));
-		admin_put_bool(o, "new", hint_is_new(h, v));
-		admin_put_bool(o, "lags", hint_log_stuck(h, v) > 0);
+		STATUS_SET(o, id, v->id);
+		STATUS_SET_TEXT(status, o, addr, v->addr);
+		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
+		STATUS_SET(o, vote, v->vote);
+		STATUS_SET(o, goal, v->goal);
+		STATUS_SET(o, heard, here);
+		STATUS_SET(o, full, reserve_full(h, v));
+		STATUS_SET(o, is_new, hint_is_new(h, v));
+		STATUS_SET(o, lags, hint_log_stuck(h, v) > 0);
 		if (h->leader->elected)
-			admin_put(o, "log", v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
+			STATUS_SET(o, log, v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
 		add_copy(h, v, o);
-		(void)json_array_append_new(list, o);
 		votes += v->vote;
 		alive += v->vote && here && !hint_is_new(h, v) && !hint_log_stuck(h, v);
 	}
 	needed = votes / 2 + 1;
-	(void)json_object_set_new(root, "votes", list);
-	admin_put(root, "margin", alive > needed ? alive - needed : 0);
+	STATUS_SET(status, margin, alive > needed ? alive - needed : 0);
 	snprintf(detail, sizeof(detail), "%u", votes - 1);
 	if (votes % 2 == 0)
-		PROBLEM_ADD(root, VOTES_EVEN, .n = votes, .detail = detail);
+		PROBLEM_ADD(status, VOTES_EVEN, .n = votes, .detail = detail);
 	snprintf(detail, sizeof(detail), "%u of %u votes count, %u needed", alive, votes, needed);
 	if (alive <= needed && votes > 1)
-		PROBLEM_ADD(root, VOTES_NO_SPARE, .detail = detail);
-	warn_of_one_site(h, votes, root);
+		PROBLEM_ADD(status, VOTES_NO_SPARE, .detail = detail);
+	warn_of_one_site(h, votes, status);
 }
 
 /* --- servers --- */
 
-const char *hint_server_state(const struct hint *h, const struct catalog_server *s)
+enum server_state hint_server_state(const struct hint *h, const struct catalog_server *s)
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 	bool up = sess && !sess_lapsed(h, sess);
 
 	if (s->flags & CATALOG_SERVER_DRAINED && moves_done(h))
-		return "drained";
+		return SERVER_DRAINED;
 	if (s->flags & CATALOG_SERVER_DRAINED && up)
-		return "draining";
+		return SERVER_DRAINING;
 	if (s->flags & CATALOG_SERVER_REFUSED)
-		return "blank";
+		return SERVER_BLANK;
 	if (!s->session || (h->leader->elected && !sess))
-		return "ended";
-	return up ? "up" : "lapsed";
+		return SERVER_ENDED;
+	return up ? SERVER_UP : SERVER_LAPSED;
 }
 
-static void put_host(const struct hint *h, json_t *server, server_id_t id, const char *addr)
+static void put_host(const struct hint *h, struct cluster_status *status, struct status_server *o,
+                     const char *addr)
 {
 	char host[HOST_BYTES];
 
-	hint_host_of(h, id, addr, host);
-	admin_put_text(server, "host", host);
+	hint_host_of(h, o->id, addr, host);
+	STATUS_SET_TEXT(status, o, host, host);
 }
 
-static json_t *server_json(const struct hint *h, const struct catalog_server *s)
+struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
+                                      const struct catalog_server *s)
 {
-	const struct sess *sess = sessions_of_server(h, s->id);
-	json_t *o = json_object();
+	struct status_server *o = status_add_server(status);
 
-	admin_put(o, "id", s->id);
-	admin_put_text(o, "kind", s->kind == SERVER_CORE ? "core" : "access");
-	admin_put_text(o, "site", hint_site_name(h, s->site));
-	admin_put_text(o, "addr", s->addr);
-	admin_put_text(o, "machine", s->machine);
-	put_host(h, o, s->id, s->addr);
-	admin_put_text(o, "state", hint_server_state(h, s));
-	admin_put(o, "session", s->session);
-	admin_put(o, "total", sess ? sess->stats.total : 0);
-	admin_put(o, "free", sess ? sess->stats.free : 0);
-	admin_put(o, "stale_blocks", sess ? sess->stats.stale_blocks : 0);
-	admin_put(o, "dirty_bytes", sess ? sess->stats.dirty_bytes : 0);
+	STATUS_SET(o, id, s->id);
+	STATUS_SET(o, kind, s->kind == SERVER_CORE ? SERVER_CORE : SERVER_ACCESS);
+	STATUS_SET_TEXT(status, o, site, hint_site_name(h, s->site));
+	STATUS_SET_TEXT(status, o, addr, s->addr);
+	STATUS_SET(o, state, hint_server_state(h, s));
 	return o;
 }
 
+static void add_server(const struct hint *h, struct cluster_status *status, const struct catalog_server *s)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+	struct status_server *o = hint_add_server(h, status, s);
+
+	STATUS_SET_TEXT(status, o, machine, s->machine);
+	put_host(h, status, o, s->addr);
+	STATUS_SET(o, session, s->session);
+	STATUS_SET(o, total, sess ? sess->stats.total : 0);
+	STATUS_SET(o, free, sess ? sess->stats.free : 0);
+	STATUS_SET(o, stale_blocks, sess ? sess->stats.stale_blocks : 0);
+	STATUS_SET(o, dirty_bytes, sess ? sess->stats.dirty_bytes : 0);
+}
+
 /* Hint servers have no session: this shows when the leader last heard them. */
-static void add_hints(struct hint *h, json_t *list)
+static void add_hints(struct hint *h, struct cluster_status *status)
 {
 	FOR_EACH_VOTER(h, v) {
-		json_t *o = json_object();
+		struct status_server *o = status_add_server(status);
 
-		admin_put(o, "id", v->id);
-		admin_put_text(o, "kind", "hint");
-		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
-		admin_put_text(o, "addr", v->addr);
-		put_host(h, o, v->id, v->addr);
-		admin_put_text(o, "state", hint_is_there(h, v) ? "up" : "silent");
-		(void)json_array_append_new(list, o);
+		STATUS_SET(o, id, v->id);
+		STATUS_SET(o, kind, SERVER_HINT);
+		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
+		STATUS_SET_TEXT(status, o, addr, v->addr);
+		put_host(h, status, o, v->addr);
+		STATUS_SET(o, state, hint_is_there(h, v) ? SERVER_UP : SERVER_SILENT);
 	}
 }
 
-static void add_sites(struct hint *h, json_t *root)
+static void add_sites(struct hint *h, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
 	json_t *list = json_array();
@@ -201,24 +203,23 @@ static void add_sites(struct hint *h, json_t *root)
 		admin_put_text(o, "name", map->site[i].name);
 		(void)json_array_append_new(list, o);
 	}
-	(void)json_object_set_new(root, "sites", list);
+	(void)json_object_set_new(status->other, "sites", list);
 }
 
-static void add_servers(struct hint *h, json_t *root)
+static void add_servers(struct hint *h, struct cluster_status *status)
 {
-	json_t *list = json_array();
 	struct catalog_server s = {0};
 
+	LIST_BEGIN(&status->servers);
 	while (catalog_server_next(h->catalog, s.id, &s))
 		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
-			(void)json_array_append_new(list, server_json(h, &s));
-	add_hints(h, list);
-	(void)json_object_set_new(root, "servers", list);
+			add_server(h, status, &s);
+	add_hints(h, status);
 }
 
 /* Below LEVEL_QUORUMS a file has replicas in three sites only if three had core servers when it was created.
  * From then on a site that has only a vote is a witness. */
-static void warn_of_few_sites(const struct hint *h, json_t *root)
+static void warn_of_few_sites(const struct hint *h, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const unsigned have = sites_with_cores(map);
@@ -226,25 +227,23 @@ static void warn_of_few_sites(const struct hint *h, json_t *root)
 
 	snprintf(share, sizeof(share), "%u of %u", have, map->sites);
 	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, REPLICAS))
-		PROBLEM_ADD(root, SITES_EMPTY_OLD, .detail = share);
+		PROBLEM_ADD(status, SITES_EMPTY_OLD, .detail = share);
 	else if (have < MIN(map->sites, 2u))
-		PROBLEM_ADD(root, SITES_EMPTY, .detail = share);
+		PROBLEM_ADD(status, SITES_EMPTY, .detail = share);
 }
 
 /* Of the leader's catalog: those of the others are as large. */
-static void add_catalog(const struct hint *h, json_t *root)
+static void add_catalog(const struct hint *h, struct cluster_status *status)
 {
-	json_t *o = json_object();
 	uint64_t used, total;
 	char size[DETAIL_BYTES];
 
 	kv_space(h->kv, &used, &total);
-	admin_put(o, "used", used);
-	admin_put(o, "total", total);
-	(void)json_object_set_new(root, "catalog", o);
+	STATUS_SET(status, catalog_used, used);
+	STATUS_SET(status, catalog_bytes, total);
 	snprintf(size, sizeof(size), "%" PRIu64 " MiB", total >> 20);
 	if (used >= total / CATALOG_PARTS * (CATALOG_PARTS - 1))
-		PROBLEM_ADD(root, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
+		PROBLEM_ADD(status, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
 }
 
 /* --- files --- */
@@ -286,7 +285,7 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 	(void)json_array_append_new(list, o);
 }
 
-static void add_files(struct hint *h, json_t *root, unsigned files_max)
+static void add_files(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	json_t *o = json_object(), *named = json_array();
 	struct catalog_stats st;
@@ -309,7 +308,7 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 			name_file(h, named, &i, is_lost, &entries);
 	}
 	if (files_max < FILES_COUNTED_MAX && n > files_max)
-		admin_put_bool(o, "partial", true);
+		STATUS_SET(status, partial, true);
 	n = 0;
 	while (catalog_session_next(h->catalog, s.id, &s)) {
 		const struct sess *holder = sess_find(h, s.id);
@@ -323,20 +322,20 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 				name_file(h, named, &i, false, &entries);
 		}
 	}
-	admin_put(o, "total", st.files);
-	admin_put(o, "inodes", st.inodes); /* of all types, with the root */
-	admin_put(o, "stale", stale);
-	admin_put(o, "unclean", unclean);
-	admin_put(o, "lost", lost);
+	STATUS_SET(status, files, st.files);
+	STATUS_SET(status, inodes, st.inodes);
+	STATUS_SET(status, files_stale, stale);
+	STATUS_SET(status, files_unclean, unclean);
+	STATUS_SET(status, files_lost, lost);
 	admin_put(o, "orphans", st.orphans);
 	admin_put(o, "held", held);
 	(void)json_object_set_new(o, "attention", named);
-	(void)json_object_set_new(root, "files", o);
-	admin_put(root, "incarnation", st.incarnation);
+	(void)json_object_set_new(status->other, "files", o);
+	admin_put(status->other, "incarnation", st.incarnation);
 }
 
 /* Adds how many files still have to move to other core servers, as last counted, and how fast they do. */
-static void add_moves(struct hint *h, json_t *root)
+static void add_moves(struct hint *h, struct cluster_status *status)
 {
 	static const char *const words[] = {
 		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
@@ -349,7 +348,7 @@ static void add_moves(struct hint *h, json_t *root)
 
 	admin_put_bool(o, "stalled", stalled);
 	admin_put_bool(o, "counted", m->counted == catalog_map(h->catalog)->version);
-	admin_put(o, "files_left", m->left.files);
+	STATUS_SET(status, files_to_move, m->left.files);
 	admin_put(o, "files_stuck", m->left.stuck);
 	admin_put(o, "files_nameless", m->left.nameless);
 	admin_put(o, "files_damaged", m->left.damaged);
@@ -363,55 +362,58 @@ static void add_moves(struct hint *h, json_t *root)
 
 		admin_put(o, "rebalance_in", (uint64_t)(MAX(left, 0) / NSEC_SEC));
 	}
-	(void)json_object_set_new(root, "moves", o);
+	(void)json_object_set_new(status->other, "moves", o);
 }
 
-static json_t *status_json(struct hint *h, unsigned files_max)
+static struct cluster_status *make_status(struct hint *h, unsigned files_max)
 {
-	json_t *root = json_object();
+	struct cluster_status *status = status_new();
 
-	problems_begin(root);
-	admin_put(root, "server", h->config.server);
+	problems_begin(status);
+	admin_put(status->other, "server", h->config.server);
 	if (h->started) {
-		admin_put(root, "leader", voter_leader(h->voter));
-		admin_put(root, "term", voter_term(h->voter));
-		admin_put(root, "commit", voter_commit(h->voter));
-		admin_put(root, "applied", catalog_applied(h->catalog));
-		admin_put(root, "map", catalog_map(h->catalog)->version);
-		add_votes(h, root);
-		add_sites(h, root);
-		add_servers(h, root);
-		warn_of_few_sites(h, root);
-		clocks_warn(h, root);
-		add_catalog(h, root);
-		duplicates_warn(h, root);
-		level_add_status(h, root);
-		mmap_conflict_warn(h, root);
-		projects_warn(h, root);
-		add_files(h, root, files_max);
-		add_moves(h, root);
+		STATUS_SET(status, leader, voter_leader(h->voter));
+		STATUS_SET(status, term, voter_term(h->voter));
+		STATUS_SET(status, commit, voter_commit(h->voter));
+		admin_put(status->other, "applied", catalog_applied(h->catalog));
+		admin_put(status->other, "map", catalog_map(h->catalog)->version);
+		add_votes(h, status);
+		add_sites(h, status);
+		add_servers(h, status);
+		warn_of_few_sites(h, status);
+		clocks_warn(h, status);
+		add_catalog(h, status);
+		duplicates_warn(h, status);
+		level_add_status(h, status);
+		mmap_conflict_warn(h, status);
+		projects_warn(h, status);
+		add_files(h, status, files_max);
+		add_moves(h, status);
 	}
-	health_judge(h, root, files_max);
-	return root;
+	health_judge(h, status, files_max);
+	return status;
 }
 
 json_t *hint_status_json(struct hint *h)
 {
-	json_t *status = status_json(h, FILES_COUNTED_MAX);
+	struct cluster_status *status = make_status(h, FILES_COUNTED_MAX);
+	json_t *o;
 
 	if (h->started)
 		rebuilds_add(h, status);
-	return status;
+	o = status_to_json(status);
+	status_free(status);
+	return o;
 }
 
-json_t *hint_brief_json(struct hint *h)
+struct cluster_status *hint_brief_status(struct hint *h)
 {
-	json_t *status;
+	struct cluster_status *status;
 
 	if (!h->leader->ready || h->node.failed || !evidence_complete(h))
 		return NULL;
-	status = status_json(h, FILES_COUNTED_BRIEFLY);
-	reports_add(h, json_object_get(status, "servers"));
+	status = make_status(h, FILES_COUNTED_BRIEFLY);
+	reports_add(h, status);
 	problems_of_servers(status);
 	certs_warn(h, status);
 	return status;

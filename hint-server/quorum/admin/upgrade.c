@@ -74,16 +74,16 @@ json_t *level_run_finish(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-void level_add_status(const struct hint *h, json_t *root)
+void level_add_status(const struct hint *h, struct cluster_status *status)
 {
 	const unsigned level = catalog_level(h->catalog);
 
-	admin_put(root, "level", level);
+	STATUS_SET(status, level, level);
 	for (unsigned i = 0; i < LEVEL_REFUSED_MAX; i++) {
 		const server_id_t id = h->node.too_old[i].server;
 
 		if (!id || hint_now(h) > h->node.too_old[i].at + REFUSED_SHOWN_FOR || relay_direct(h, id))
 			continue;
-		PROBLEM_ADD(root, RELEASE_REFUSED, .server = id, .detail = level_version(level));
+		PROBLEM_ADD(status, RELEASE_REFUSED, .server = id, .detail = level_version(level));
 	}
 }

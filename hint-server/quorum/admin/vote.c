@@ -4,15 +4,6 @@
 
 #include <stdio.h>
 
-static const char *const goal_names[] = {
-	[HINT_GOAL_NO_VOTE] = "no-vote", [HINT_GOAL_VOTE] = "vote", [HINT_GOAL_GONE] = "gone",
-};
-
-const char *vote_goal_name(enum hint_goal goal)
-{
-	return goal_names[goal];
-}
-
 static PRINTF(2, 3) bool refuse(char why[VOTE_WHY_BYTES], const char *fmt, ...)
 {
 	va_list ap;
@@ -165,15 +156,12 @@ enum vote_answer hint_vote(struct hint *h, const struct vote_wish *wish, unsigne
 static bool take_wish(const json_t *o, struct vote_wish *out)
 {
 	const json_int_t id = json_integer_value(json_object_get(o, "id"));
-	const char *goal = json_string_value(json_object_get(o, "goal"));
+	enum hint_goal goal;
 
-	for (unsigned i = 0; goal && i < ARRAY_LEN(goal_names); i++) {
-		if (strcmp(goal, goal_names[i]) != 0)
-			continue;
-		*out = (struct vote_wish){(server_id_t)id, i, json_string_value(json_object_get(o, "addr"))};
-		return id > 0 && id < SERVER_LEADER;
-	}
-	return false;
+	if (!vote_goal_named(json_string_value(json_object_get(o, "goal")), &goal))
+		return false;
+	*out = (struct vote_wish){(server_id_t)id, goal, json_string_value(json_object_get(o, "addr"))};
+	return id > 0 && id < SERVER_LEADER;
 }
 
 json_t *vote_run(void *ctx, const json_t *args, enum status *status)

@@ -14,7 +14,7 @@ static json_t *server_json(struct hint *h, const struct catalog_server *s)
 	json_t *o = json_object();
 
 	admin_put(o, "id", s->id);
-	admin_put_text(o, "state", hint_server_state(h, s));
+	admin_put_text(o, "state", server_state_name(hint_server_state(h, s)));
 	return o;
 }
 

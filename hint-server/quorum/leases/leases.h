@@ -169,4 +169,4 @@ nsec_t lock_waits_tick(struct hint *h, nsec_t now);
 
 /* --- mmap_conflict.c --- */
 void mmap_conflict_arrived(struct hint *h, const struct msg *m);
-void mmap_conflict_warn(struct hint *h, json_t *status);
+void mmap_conflict_warn(struct hint *h, struct cluster_status *status);

@@ -81,7 +81,7 @@ static const char *site_of(struct hint *h, server_id_t server)
 	return catalog_server(h->catalog, server, &s) ? hint_site_name(h, s.site) : "?";
 }
 
-void mmap_conflict_warn(struct hint *h, json_t *status)
+void mmap_conflict_warn(struct hint *h, struct cluster_status *status)
 {
 	for (unsigned i = 0; i < MAPPED_MAX; i++) {
 		const struct mapped *e = &h->leases.mapped[i];

@@ -57,7 +57,7 @@ static char *name_clock(char *before, server_id_t server, nsec_t ahead)
 	return text;
 }
 
-void clocks_warn(const struct hint *h, json_t *status)
+void clocks_warn(const struct hint *h, struct cluster_status *status)
 {
 	unsigned n, wrong = 0;
 	struct clock *all = collect(h, &n);

@@ -284,7 +284,7 @@ bool hint_owns(struct hint *h, server_id_t server, uint64_t identity)
 
 /* --- what the operator sees --- */
 
-static void add_refused(struct hint *h, json_t *status)
+static void add_refused(struct hint *h, struct cluster_status *status)
 {
 	json_t *list = json_array();
 	struct catalog_refused r = {0};
@@ -300,7 +300,7 @@ static void add_refused(struct hint *h, json_t *status)
 		(void)json_array_append_new(list, o);
 		PROBLEM_ADD(status, DUPLICATE_ID, .server = r.server, .name = r.addr, .other = own);
 	}
-	(void)json_object_set_new(status, "refused", list);
+	(void)json_object_set_new(status->other, "refused", list);
 }
 
 /* The copy has been set up anew. */
@@ -319,7 +319,7 @@ static bool has_other_server(struct hint *h, const struct duplicate *r)
 
 /* Two processes with the same directory: a copy, or a machine that was reset. Nothing shows which one is
  * right. */
-void duplicates_warn(struct hint *h, json_t *status)
+void duplicates_warn(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_server s;
 

@@ -107,7 +107,7 @@ void duplicates_forget(struct hint *h, server_id_t server);
 bool duplicates_on_replaced_disk(const struct hint *h, server_id_t server);
 void duplicates_shift(struct hint *h, nsec_t late);
 nsec_t duplicates_tick(struct hint *h, nsec_t now);
-void duplicates_warn(struct hint *h, json_t *status);
+void duplicates_warn(struct hint *h, struct cluster_status *status);
 
 /* --- disk_positions.c: the catalog remembers what core servers' heartbeats reported of their disks --- */
 /* A core server's heartbeat came. False while the catalog does not remember yet what it reports. */
@@ -161,7 +161,7 @@ void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char o
 
 /* --- clock_skew.c --- */
 /* On the leader: adds a warning that names the servers with wrong clocks. */
-void clocks_warn(const struct hint *h, json_t *status);
+void clocks_warn(const struct hint *h, struct cluster_status *status);
 
 /* --- data_space.c: free space for new data, as heartbeats report it --- */
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */

@@ -112,17 +112,18 @@ static const char *health_with(const char *sites, const char *block)
 {
 	static char file[200], report[200], health[200];
 	struct ctl c = {.config = &config, .timeout = NSEC_SEC};
-	json_t *status = json_pack("{s:s, s:[], s:[{s:i, s:s}, {s:i, s:s}]}", "health", "healthy", "problems",
+	json_t *answer = json_pack("{s:s, s:[], s:[{s:i, s:s}, {s:i, s:s}]}", "health", "healthy", "problems",
 	                           "servers", "id", 18, "kind", "core", "id", 19, "kind", "core");
+	struct cluster_status *status = status_from_json(answer);
 
 	snprintf(file, sizeof(file), "{\"path\": \"/f\", \"block_bytes\": 65536, \"sites\": [%s]}", sites);
 	snprintf(report, sizeof(report), "{\"bad\": [{\"ino\": 2, \"block\": %s, \"page\": 1}]}", block);
 	leader = file;
 	access_server = report;
 	ctl_add_bad_pages(&c, status, 0);
-	cr_assert_eq(json_array_size(json_object_get(status, "bad_pages")), 2);
-	snprintf(health, sizeof(health), "%s", ctl_text(status, "health"));
-	json_decref(status);
+	cr_assert_eq(json_array_size(status_section(status, "bad_pages")), 2);
+	snprintf(health, sizeof(health), "%s", status->health);
+	status_free(status);
 	return health;
 }
 

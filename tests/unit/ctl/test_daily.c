@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 /* Each server is "id kind site address machine", with - for no name. Hint servers vote. */
-static json_t *status_of(const char *const *lines, unsigned machines)
+static struct cluster_status *status_of(const char *const *lines, unsigned machines)
 {
 	json_t *servers = json_array(), *votes = json_array();
 
@@ -24,29 +24,29 @@ static json_t *status_of(const char *const *lines, unsigned machines)
 		if (kind[0] == 'h')
 			json_array_append_new(votes, json_pack("{s:i, s:b}", "id", id, "vote", true));
 	}
-	return json_pack("{s:o, s:o, s:[], s:{s:i, s:i}}", "servers", servers, "votes", votes, "problems",
-	                 "safety", "copies", 3, "machines", (int)machines);
+	return status_from_json(json_pack("{s:o, s:o, s:[], s:{s:i, s:i}}", "servers", servers, "votes", votes,
+	                                  "problems", "safety", "copies", 3, "machines", (int)machines));
 }
 
 /* "11 18|21" for two machines. */
 static const char *called(const char *const *lines, const char *name)
 {
-	json_t *status = status_of(lines, 3), *all = machines_of(status, NULL), *machine, *server;
-	json_t *found = machines_called(all, name);
+	struct cluster_status *status = status_of(lines, 3);
+	struct machine_list all = machines_of(status, NULL), found = machines_called(&all, name);
 	static char text[128];
-	size_t i, k, len = 0;
+	size_t len = 0;
 
 	text[0] = '\0';
-	json_array_foreach(found, i, machine)
-		json_array_foreach(json_object_get(machine, "servers"), k, server)
-			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%" PRIu64,
+	for (size_t i = 0; i < found.n; i++)
+		for (size_t k = 0; k < found.at[i]->servers.n; k++)
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%" PRIu32,
 			                        k   ? " "
 			                        : i ? "|"
 			                            : "",
-			                        ctl_number(server, "id"));
-	json_decref(found);
-	json_decref(all);
-	json_decref(status);
+			                        found.at[i]->servers.at[k]->id);
+	mem_free(found.at);
+	machines_free(&all);
+	status_free(status);
 	return text;
 }
 
@@ -94,19 +94,19 @@ Test(machines, an_ipv6_address_is_the_same_in_every_spelling)
 /* `which`: a bit for each line. */
 static bool may_stop(const char *const *lines, unsigned machines, unsigned which, const char *words)
 {
-	json_t *status = status_of(lines, machines), *stopped = json_array(), *server;
+	struct cluster_status *status = status_of(lines, machines);
+	struct server_list stopped = {0};
 	char *why;
 	bool ok;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
+	for (size_t i = 0; i < status->servers.n; i++)
 		if (which >> i & 1)
-			json_array_append(stopped, server);
-	ok = ctl_may_stop_all(status, stopped, &why);
+			LIST_ADD(&stopped, status->servers.at[i]);
+	ok = ctl_may_stop_all(status, &stopped, &why);
 	cr_assert_not_null(strstr(why, words), "%s", why);
 	mem_free(why);
-	json_decref(stopped);
-	json_decref(status);
+	mem_free(stopped.at);
+	status_free(status);
 	return ok;
 }
 
@@ -141,17 +141,25 @@ Test(may_stop, servers_are_judged_together)
 	cr_assert(may_stop(alone, 1, 0x7, "all reads and writes wait"));
 }
 
-static void add_problem(json_t *status, const char *code, int server)
+static void add_problem(struct cluster_status *status, const char *code, int server)
 {
-	json_array_append_new(json_object_get(status, "problems"),
-	                      json_pack("{s:s, s:s, s:s, s:i}", "code", code, "text", code, "about",
-	                                strcmp(code, "disk-hangs") == 0 ? "server" : "data", "server", server));
+	json_t *one = json_pack("[{s:s, s:s, s:s, s:i}]", "code", code, "text", code, "about",
+	                        strcmp(code, "disk-hangs") == 0 ? "server" : "data", "server", server);
+
+	status_take_problems(status, &status->problems, one);
+	json_decref(one);
 }
 
-static bool core_may_stop(const json_t *status, server_id_t id)
+static void keep_problems(struct cluster_status *status, size_t n)
+{
+	status->problems.n = n;
+	status->problems.at[n] = NULL;
+}
+
+static bool core_may_stop(const struct cluster_status *status, server_id_t id)
 {
 	char *why;
-	const bool ok = ctl_may_stop(status, ctl_entry(json_object_get(status, "servers"), id), &why);
+	const bool ok = ctl_may_stop(status, status_find(status, id), &why);
 
 	mem_free(why);
 	return ok;
@@ -162,7 +170,7 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	static const char *const cores[] = {
 		"11 core a 10.1.0.1:7100 a1", "21 core b 10.2.0.1:7100 b1", "31 core c 10.3.0.1:7100 c1", NULL,
 	};
-	json_t *status = status_of(cores, 3);
+	struct cluster_status *status = status_of(cores, 3);
 
 	add_problem(status, "blocks-stale", 0);
 	add_problem(status, "files-stale", 0);
@@ -173,15 +181,15 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	cr_assert_not(core_may_stop(status, 11));
 	add_problem(status, "core-down", 31);
 	cr_assert_not(core_may_stop(status, 21), "it may be needed");
-	json_array_clear(json_object_get(status, "problems"));
+	keep_problems(status, 0);
 	add_problem(status, "blocks-stale", 0);
 	add_problem(status, "disk-hangs", 21);
 	add_problem(status, "disk-hangs", 31);
 	cr_assert_not(core_may_stop(status, 21), "another disk hangs, too");
-	json_array_remove(json_object_get(status, "problems"), 2);
+	keep_problems(status, 2);
 	add_problem(status, "core-full", 21);
 	cr_assert_not(core_may_stop(status, 21), "it only waits for room");
-	json_decref(status);
+	status_free(status);
 }
 
 #define HEAD                                                                                                   \

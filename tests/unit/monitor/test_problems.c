@@ -4,30 +4,35 @@
 #include "common/base/mem.h"
 #include "hint-server/monitor/summary.h"
 
-static json_t *status;
+static struct cluster_status *status;
 
-static void add_server(int id, const char *kind, const char *site, const char *host, const char *state)
+static void add_server(server_id_t id, enum server_kind kind, const char *site, const char *host,
+                       enum server_state state)
 {
-	json_array_append_new(json_object_get(status, "servers"),
-	                      json_pack("{s:i, s:s, s:s, s:s, s:s}", "id", id, "kind", kind, "site", site,
-	                                "host", host, "state", state));
+	struct status_server *s = status_add_server(status);
+
+	STATUS_SET(s, id, id);
+	STATUS_SET(s, kind, kind);
+	STATUS_SET(s, site, site);
+	STATUS_SET(s, host, host);
+	STATUS_SET(s, state, state);
 }
 
 static void begin(void)
 {
-	status = json_pack("{s:[]}", "servers");
+	status = status_new();
 	problems_begin(status);
-	add_server(11, "core", "north", "alpha", "lapsed");
-	add_server(12, "core", "north", "alpha", "drained");
-	add_server(19, "access", "north", "alpha", "lapsed");
-	add_server(21, "core", "north", "b; reboot", "lapsed");
-	add_server(28, "hint", "north", "b; reboot", "silent");
-	add_server(31, "core", "south", "gamma", "up");
+	add_server(11, SERVER_CORE, "north", "alpha", SERVER_LAPSED);
+	add_server(12, SERVER_CORE, "north", "alpha", SERVER_DRAINED);
+	add_server(19, SERVER_ACCESS, "north", "alpha", SERVER_LAPSED);
+	add_server(21, SERVER_CORE, "north", "b; reboot", SERVER_LAPSED);
+	add_server(28, SERVER_HINT, "north", "b; reboot", SERVER_SILENT);
+	add_server(31, SERVER_CORE, "south", "gamma", SERVER_UP);
 }
 
 static void end(void)
 {
-	json_decref(status);
+	status_free(status);
 }
 
 TestSuite(problems, .init = begin, .fini = end);
@@ -35,12 +40,12 @@ TestSuite(problems, .init = begin, .fini = end);
 static const char *health(void)
 {
 	problems_merge(status);
-	return json_string_value(json_object_get(status, "health"));
+	return status->health;
 }
 
-static const char *first(const char *key)
+static const char *first_remedy(void)
 {
-	return json_string_value(json_object_get(json_array_get(json_object_get(status, "checks"), 0), key));
+	return status->checks.at[0]->remedy;
 }
 
 static const struct summary *sent_at(unsigned level)
@@ -64,17 +69,17 @@ Test(problems, a_machine_is_down_only_with_all_its_servers)
 	cr_assert_str_eq(health(), "degraded: core server 11 on alpha is down");
 	PROBLEM_ADD(status, ACCESS_DOWN, .server = 19);
 	cr_assert_str_eq(health(), "degraded: machine alpha in north is down (servers 11, 19)");
-	cr_assert(strstr(first("remedy"), "distcloud machine remove alpha"), "%s", first("remedy"));
-	cr_assert_eq(json_array_size(json_object_get(status, "problems")), 2);
+	cr_assert(strstr(first_remedy(), "distcloud machine remove alpha"), "%s", first_remedy());
+	cr_assert_eq(status->problems.n, 2);
 }
 
 Test(problems, a_remedy_does_not_name_a_machine_that_runs)
 {
-	add_server(41, "core", "west", "alpha", "up");
+	add_server(41, SERVER_CORE, "west", "alpha", SERVER_UP);
 	PROBLEM_ADD(status, CORE_DOWN, .server = 11);
 	PROBLEM_ADD(status, ACCESS_DOWN, .server = 19);
 	cr_assert_str_eq(health(), "degraded: machine alpha in north is down (servers 11, 19)");
-	cr_assert(strstr(first("remedy"), "distcloud machine remove 11"), "%s", first("remedy"));
+	cr_assert(strstr(first_remedy(), "distcloud machine remove 11"), "%s", first_remedy());
 }
 
 Test(problems, a_dead_site_is_one_problem)
@@ -95,7 +100,7 @@ Test(problems, a_host_name_does_not_become_a_command)
 	PROBLEM_ADD(status, HINT_DOWN, .server = 28);
 	PROBLEM_ADD(status, CORE_DOWN, .server = 21);
 	cr_assert_str_eq(health(), "degraded: machine b; reboot in north is down (servers 21, 28)");
-	cr_assert(strstr(first("remedy"), "distcloud machine remove NAME"), "%s", first("remedy"));
+	cr_assert(strstr(first_remedy(), "distcloud machine remove NAME"), "%s", first_remedy());
 }
 
 /* Otherwise no alert would fire for it. */
@@ -126,4 +131,49 @@ Test(problems, keep_their_words_and_alert_until_the_upgrade_is_finished)
 	cr_assert_eq(strlen(s->listed.check[0].text), 255, "0.2.0 reads no more");
 	cr_assert_str_eq(s->warnings.check[0].text, "core server 31 on gamma cannot serve HTTP: see its log, "
 	                                            "correct http = and restart it");
+}
+
+/* --- the codec --- */
+
+static struct cluster_status *passed_through(const char *text)
+{
+	json_t *sent = json_loads(text, 0, NULL), *again;
+	struct cluster_status *read = status_from_json(json_deep_copy(sent));
+
+	cr_assert_not_null(read, "%s", text);
+	again = status_to_json(read);
+	cr_assert(json_equal(sent, again), "%s", text);
+	json_decref(again);
+	json_decref(sent);
+	return read;
+}
+
+Test(problems, names_of_a_later_release_pass_through_and_are_not_up)
+{
+	struct cluster_status *later = passed_through(
+		"{\"health\": \"fine\", \"tiers\": [1], \"files\": {\"lost\": 2, \"frozen\": 3},"
+		" \"servers\": [{\"id\": 7, \"kind\": \"gateway\", \"state\": \"upset\", \"total\": 9}],"
+		" \"votes\": [{\"id\": 8, \"goal\": \"observer\", \"weight\": 2}],"
+		" \"checks\": [{\"code\": \"stall-frozen\", \"severity\": \"grave\", \"about\": \"tiers\"}]}");
+	const struct status_server *s = status_find(later, 7);
+	const struct status_problem *p = later->checks.at[0];
+
+	cr_assert(!later->healthy && later->files_lost == 2 && !later->votes.at[0]->has.goal);
+	cr_assert(!state_is_in_service(s->state) && !state_is_heard(s->state));
+	cr_assert(!server_runs(s) && !state_is_not_missed(s->state));
+	cr_assert_str_eq(server_state_text(s), "upset");
+	cr_assert(p->code == PROBLEM_UNKNOWN && p->severity == SEVERITY_ERROR && problem_is_stall(p));
+	status_free(later);
+}
+
+Test(problems, values_of_another_type_pass_through)
+{
+	static const char *const texts[] = {
+		"{}",
+		"{\"servers\": 1, \"votes\": null, \"health\": 2, \"files\": [], \"leader\": -1}",
+		"{\"servers\": [1, {\"id\": 4294967296, \"site\": null, \"unreached_hints\": [1, \"x\"]}]}",
+	};
+
+	for (unsigned i = 0; i < ARRAY_LEN(texts); i++)
+		status_free(passed_through(texts[i]));
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-static void show(const json_t *status, unsigned level)
+static void show(const struct cluster_status *status, unsigned level)
 {
 	static struct view v = {.led = true, .state = VIEW_PROBLEM};
 	struct coder c = coder_writer();
@@ -38,11 +38,13 @@ static void show(const json_t *status, unsigned level)
 int main(void)
 {
 	json_t *answers = json_load_file(getenv("ANSWERS"), 0, NULL);
-	const json_t *status = json_object_get(answers, "leader status");
+	struct cluster_status *status =
+		status_from_json(json_incref(json_object_get(answers, "leader status")));
 
 	CHECK(status);
 	show(status, LEVEL_PROBLEMS - 1);
 	show(status, LEVEL_PROBLEMS);
+	status_free(status);
 	json_decref(answers);
 	return 0;
 }
