@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""Only the status' codec compares the names of servers' states and kinds, votes' goals, severities and problems.
+
+usage: state_names.py ROOT
+"""
+
+import glob
+import os
+import re
+import sys
+
+CODEC, TABLE = "hint-server/problems/codec.c", "hint-server/problems/table.h"
+TOKEN = re.compile(r"""/\*.*?\*/|'(?:\\.|[^'])+'|"(?:\\.|[^"\\])*"|\w+\s*\(|[()]""", re.S)
+COMPARES = re.compile(r"\w*cmp|json_equal|\w*_is|\w*_eq|(\w+_)?(is|has|same)_\w+")
+# The same words for other things, by the first and the second text of a call.
+OTHER_THINGS = {("cause", "silent"), ("state", "taken-over")}
+KIND_TEXT = re.compile(r'"kind"|kind(_text|_name)?[,(]')
+KINDS = {"core", "access", "hint"}      # also the names of a configuration's sections
+
+
+def read(path):
+    with open(path) as f:
+        return f.read()
+
+
+def names_of(root):
+    tables = re.findall(r"const (?:kinds|states|goals|severities)\[\] = \{(.*?)\};", read(f"{root}/{CODEC}"), re.S)
+    assert len(tables) == 4, f"{CODEC} has other tables of names"
+    codes = re.findall(r'X\(\w+, "([\w-]+)"', read(f"{root}/{TABLE}"))
+    return {"healthy", *re.findall(r'"([\w-]+)"', "".join(tables)), *codes}
+
+
+def compared(source, names):
+    """The line and the name of each one that is an argument of a comparison."""
+    calls = []
+    for token in TOKEN.finditer(source):
+        word = token[0]
+        if word == ")":
+            del calls[-1:]
+        elif word.endswith("("):
+            calls.append([word[:-1].strip()])
+        elif word[0] == '"' and calls:
+            function, *before = calls[-1]
+            calls[-1].append(word[1:-1])
+            is_key = function == "ctl_is" and not before
+            if word[1:-1] in names and COMPARES.fullmatch(function) and not is_key and \
+                    tuple(calls[-1][1:]) not in OTHER_THINGS:
+                line = source.count("\n", 0, token.start())
+                if word[1:-1] not in KINDS or KIND_TEXT.search(source.split("\n")[line]):
+                    yield line + 1, word
+
+
+def faults(root):
+    names = names_of(root)
+    sample = 'a = strcmp(text(s, "state"), "drained") || ctl_is(p, "code", "core-down"); put(o, "up", 1);'
+    assert [word for _, word in compared(sample, names)] == ['"drained"', '"core-down"']
+    for top in ("hint-server", "cli"):
+        for path in sorted(glob.glob(f"{root}/{top}/**/*.[ch]", recursive=True)):
+            name = os.path.relpath(path, root)
+            for line, word in compared(read(path), names) if name != CODEC else ():
+                yield f"{name}:{line}: {word} is compared as a string: use its enum of hint-server/problems/status.h"
+
+
+if __name__ == "__main__":
+    found = list(faults(sys.argv[1]))
+    print(*found, sep="\n")
+    sys.exit(bool(found))
