@@ -171,7 +171,7 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 const struct command command_wait = {
 	.words = "wait",
 	.summary = "until the datastore answers on this machine, as guests do at boot",
-	.help = "usage: distcloud [--timeout TIME] wait\n\n"
+	.help = "usage: distcloud wait [--timeout TIME]\n\n"
 		"Waits until this machine's access server reaches a majority of the voters, and enough core\n"
 		"servers run for guests to read and commit. distcloud-wait.service runs this at boot, before\n"
 		"Proxmox VE and libvirt start guests. Exit code 1 if the time is over first.\n",
