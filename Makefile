@@ -28,6 +28,7 @@ programs:
 
 define build_with_tests
 @cmake -S . -B $(BUILD) $(CMAKE_FLAGS) -DDC_TESTS=ON >/dev/null
+@cmake --build $(BUILD) --target planted_copies
 @cmake --build $(BUILD) -j $(JOBS)
 endef
 

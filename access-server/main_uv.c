@@ -4,9 +4,7 @@
 #include <sys/prctl.h>
 
 #include "access-server/access.h"
-#include "access-server/fuse/bugs.h"
 #include "access-server/fuse/invalidate/notifier_sys.h"
-#include "access-server/volume/bugs.h"
 #include "common/base/log.h"
 #include "common/server/platform_sys.h"
 
@@ -50,22 +48,6 @@ static const struct server_ops ops = {
 	.peer_down = access_peer_down,
 };
 
-/* Bugs for testing the tests (fuse/bugs.h). Other builds have none. */
-static void plant_bugs(void)
-{
-#ifdef DC_PLANT_BUGS
-	const char *text = getenv("DISTCLOUD_FS_BUGS");
-	unsigned long bits = text ? strtoul(text, NULL, 0) : 0;
-
-	for (unsigned bug = FS_BUGS + 1; bits; bug++, bits >>= 1) {
-		if (bits & 1)
-			plant(bug);
-	}
-	if (PLANTED(FS_POISON))
-		plant(VOLUME_POISON);
-#endif
-}
-
 int main(int argc, char **argv)
 {
 	static struct access access;
@@ -87,7 +69,6 @@ int main(int argc, char **argv)
 	if (!socket)
 		return keeper_main(argv);
 	(void)prctl(PR_SET_NAME, ops.program); /* it was started by its descriptor */
-	plant_bugs();
 	access_meet_keeper(&access, strcmp(socket, "none") == 0 ? -1 : (int)strtol(socket, NULL, 10));
 	return server_main(&access.server, &ops, argc, argv);
 }

@@ -1,4 +1,4 @@
-foreach(dir support sim unit thread fuzz recorded lab tidy mutants)
+foreach(dir support planted sim unit thread fuzz recorded lab tidy mutants)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()

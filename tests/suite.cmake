@@ -47,8 +47,9 @@ function(dc_test name)
 endfunction()
 
 # dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).
+# PLANTS: some of its tests plant bugs. These run in a second program, NAME_with_bugs.
 function(dc_unit_test name)
-	cmake_parse_arguments(ARG "" "" "LIBS;NEEDS" ${ARGN})
+	cmake_parse_arguments(ARG "PLANTS" "" "LIBS;NEEDS" ${ARGN})
 	if(NOT TARGET dc_teardown)
 		add_library(dc_teardown OBJECT ${PROJECT_SOURCE_DIR}/tests/unit/teardown.c)
 		target_link_libraries(dc_teardown PRIVATE dc_flags PkgConfig::CRITERION)
@@ -60,4 +61,10 @@ function(dc_unit_test name)
 		set(seconds 5)
 	endif()
 	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check quick SECONDS ${seconds} NEEDS ${ARG_NEEDS})
+	if(ARG_PLANTS)
+		target_link_libraries(${name} PRIVATE dc_plant_unit dc_plant)
+		dc_with_bugs(${name}_with_bugs ${name})
+		dc_test(${name}_with_bugs COMMAND $<TARGET_FILE:${name}_with_bugs> -j1 LABELS unit check quick SECONDS 2
+			NEEDS ${ARG_NEEDS})
+	endif()
 endfunction()

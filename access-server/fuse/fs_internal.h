@@ -4,7 +4,6 @@
 #include <pthread.h>
 #include <utlist.h>
 
-#include "access-server/fuse/bugs.h"
 #include "access-server/fuse/device/background.h"
 #include "access-server/fuse/device/mailbox_uv.h"
 #include "access-server/fuse/device/serving.h"

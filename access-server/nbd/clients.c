@@ -146,7 +146,7 @@ bool client_has_dying_conn(const struct client *cl)
 
 	DL_FOREACH(cl->step.n->conns, c)
 		if (c->client == cl && conn_is_dying(c))
-			return !PLANTED(NBD_BUG_OVERTAKES);
+			return true;
 	return false;
 }
 
@@ -192,11 +192,9 @@ static void watch(struct client *cl)
 {
 	const struct nbd *n = cl->step.n;
 
-	if (n->ops->lives(n->ctx, process_of(cl)) && !PLANTED(NBD_BUG_ENDS_EARLY)) {
+	if (n->ops->lives(n->ctx, process_of(cl))) {
 		client_after(cl, LOOK_FIRST << cl->tries, watch);
 		cl->tries += cl->tries < LOOK_DOUBLINGS;
-	} else if (PLANTED(NBD_BUG_ANY_RETURN)) {
-		leave(cl);
 	} else {
 		client_close(cl);
 	}
@@ -358,7 +356,7 @@ void nbd_inherit(struct nbd *n, bool end)
 		cl->away = true;
 		if (cl->is->state == ROW_NBD_LEAVING) {
 			leave(cl);
-		} else if (cl->is->state != ROW_NBD_OPEN || PLANTED(NBD_BUG_FORGOTTEN)) {
+		} else if (cl->is->state != ROW_NBD_OPEN) {
 			client_close(cl);
 		} else if (end) { /* its note stays */
 			set_state(cl, ROW_NBD_CLOSING);

@@ -205,16 +205,13 @@ void question_go_on(struct question *q)
 	struct nbd *n = c->n;
 	struct client *cl = client_for(n, c->peer.process, q->name);
 
-	if (cl && PLANTED(NBD_BUG_REOPENS) && cl->away && cl->is->state == ROW_NBD_OPEN &&
-	    vol_handle_lost(n->v, cl->is->handle))
-		client_close(cl);
 	q->waits = cl && (cl->is->state != ROW_NBD_OPEN || client_has_dying_conn(cl));
 	if (q->waits)
 		return;
 	if (cl) {
 		client_attach(cl, c);
 		tell_export(q, cl->is->size);
-	} else if (n->ops->is_noted(n->ctx, c->peer.process, q->name) && !PLANTED(NBD_BUG_UNNOTED)) {
+	} else if (n->ops->is_noted(n->ctx, c->peer.process, q->name)) {
 		refuse_lost(q);
 	} else {
 		walk_begin(&q->walk, q->export.path, on_found);
@@ -238,8 +235,7 @@ static void ask(struct nbd_conn *c, const struct nbd_option *o)
 	q->walk.step.n = c->n;
 	q->walk.who = &c->peer.who;
 	q->walk.want = q->export.read_only ? RIGHT_READ : RIGHT_READ | RIGHT_WRITE;
-	if (c->peer.confined && (ours || !n->ops->socket_opens(n->ctx, c->socket, q->name)) &&
-	    !PLANTED(NBD_BUG_ANY_IMAGE))
+	if (c->peer.confined && (ours || !n->ops->socket_opens(n->ctx, c->socket, q->name)))
 		question_refuse(q, NBD_REP_ERR_POLICY,
 		                "this socket opens only the export that it was made for");
 	else if (o->code == NBD_OPT_GO || o->code == NBD_OPT_EXPORT_NAME)

@@ -224,7 +224,7 @@ static bool cut_write(struct nbd_conn *c)
 	c->filled = 0;
 	p->req.data = (struct slice){buffer, 0, len};
 	p->req.beside_flushes = true;
-	if (p->of->is.flags & NBD_FUA && !PLANTED(NBD_BUG_FUA_EARLY))
+	if (p->of->is.flags & NBD_FUA)
 		p->req.flags |= VOL_F_DSYNC;
 	return true;
 }
@@ -287,7 +287,7 @@ static void begin_whole(struct nbd_conn *c, const struct nbd_request *r)
 	struct piece *p;
 
 	if (r->command == NBD_CMD_FLUSH) {
-		if (!c->client->export.read_only && !PLANTED(NBD_BUG_FLUSH_EARLY))
+		if (!c->client->export.read_only)
 			flush(piece_new(c, VOL_FSYNC, 0));
 	} else if (r->command == NBD_CMD_BLOCK_STATUS) {
 		p = piece_new(c, VOL_SEEK, 0);

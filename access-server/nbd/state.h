@@ -3,7 +3,6 @@
 
 #include <utlist.h>
 
-#include "access-server/nbd/bugs.h"
 #include "access-server/nbd/nbd.h"
 #include "access-server/nbd/parse.h"
 #include "common/base/mem.h"

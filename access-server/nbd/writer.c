@@ -134,8 +134,6 @@ static void on_seated(struct step *s)
 		return;
 	if (!cl->is->source)
 		client_locked(cl);
-	else if (PLANTED(NBD_BUG_TWICE) || PLANTED(NBD_BUG_ANY_TARGET))
-		on_used_up(s);
 	else
 		client_step(cl, (struct vol_req){.op = VOL_REMOVEXATTR, .name = span_of(ANNOUNCEMENT)},
 		            on_used_up);
@@ -164,11 +162,9 @@ static void on_announcement(struct step *s)
 {
 	struct client *cl = client_of(s);
 
-	if (PLANTED(NBD_BUG_ANY_TARGET))
-		take_seat(cl);
-	else if (!passed(s, -ENODATA, unannounced))
+	if (!passed(s, -ENODATA, unannounced))
 		return;
-	else if (announces(cl, s->req.out))
+	if (announces(cl, s->req.out))
 		take_seat(cl);
 	else
 		blocked(cl, unannounced);
@@ -182,10 +178,7 @@ static void on_seats_tested(struct step *s)
 	if (!passed(s, -EAGAIN, locked))
 		return;
 	if (!seated(&s->req)) {
-		if (PLANTED(NBD_BUG_MOUNT_UNSEEN))
-			take_seat(cl);
-		else
-			blocked(cl, locked);
+		blocked(cl, locked);
 		return;
 	}
 	cl->is->source = cl->is->fences = seated(&s->req);
@@ -211,10 +204,8 @@ static void on_second_byte(struct step *s)
 
 static void on_first_byte(struct step *s)
 {
-	const uint64_t byte = PLANTED(NBD_BUG_MOUNT_UNTOLD) ? QEMU_WRITES : QEMU_FORBIDS_WRITES;
-
 	if (passed(s, -EAGAIN, locked))
-		set_lock(client_of(s), F_RDLCK, byte, byte, on_second_byte);
+		set_lock(client_of(s), F_RDLCK, QEMU_FORBIDS_WRITES, QEMU_FORBIDS_WRITES, on_second_byte);
 }
 
 static void lock_begin(struct client *cl)
@@ -297,7 +288,7 @@ void writer_announce(struct question *q)
 
 static void submit(struct client *cl, struct piece *p)
 {
-	p->req.in_epoch = PLANTED(NBD_BUG_CHECKS_ONCE) && cl->epoch != EPOCH_NONE ? 0 : cl->epoch;
+	p->req.in_epoch = cl->epoch;
 	cl->changes++;
 	piece_submit(p);
 }
@@ -358,8 +349,7 @@ static void fence_neighbour(struct client *cl)
 	struct client *other;
 
 	DL_FOREACH(cl->step.n->clients, other) {
-		if (other->is->ino != cl->is->ino || other->is->id != cl->is->fences ||
-		    PLANTED(NBD_BUG_SAME_SERVER))
+		if (other->is->ino != cl->is->ino || other->is->id != cl->is->fences)
 			continue;
 		other->epoch = other->asked = EPOCH_NONE;
 		if (other->changes > 0) {
@@ -465,7 +455,7 @@ static void on_source_found(struct step *s)
 
 void writer_leave(struct client *cl)
 {
-	if (cl->is->source && !PLANTED(NBD_BUG_NO_RETURN))
+	if (cl->is->source)
 		test_source(cl, on_source_found);
 	else
 		client_close(cl);

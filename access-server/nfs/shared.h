@@ -6,7 +6,6 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "access-server/nfs/bugs.h"
 #include "access-server/nfs/fence/fence.h"
 #include "access-server/nfs/nfs.h"
 #include "access-server/nfs/serve/serve.h"

@@ -36,8 +36,7 @@ static unsigned changed_data(struct telling *t, uint64_t ino, uint64_t off, uint
 
 	if (!f || !(f->engine.cached || f->engine.inval_cookie))
 		return 0;
-	if (!front_remembers(t->req) && f->lease.phase == PHASE_IDLE && !f->engine.inval_cookie &&
-	    !PLANTED(VOLUME_BUG_INVALIDATES_EACH))
+	if (!front_remembers(t->req) && f->lease.phase == PHASE_IDLE && !f->engine.inval_cookie)
 		cache_invalidate(f);
 	return others_invalidate(t->v, t->req->front, ino, off, len, t->cookie);
 }

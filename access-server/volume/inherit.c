@@ -299,8 +299,6 @@ static bool waits_for_names(struct volume *v, const struct vol_req *req)
 
 static bool must_wait(struct volume *v, const struct vol_req *req)
 {
-	if (PLANTED(VOLUME_BUG_SUCCESSOR_WAITS) && v->now < v->inherit.believed_until)
-		return true;
 	return (req->flags & VOL_F_RESUBMITTED && call_of(v, req->id)) ||
 	       (req->op == VOL_SYNC && any_owed(v)) || (v->names.inherited && waits_for_names(v, req));
 }

@@ -72,7 +72,6 @@ struct volume {
 	/* The rest belongs to the files at the top. */
 	bool stepping;              /* vol_step() is running */
 	nsec_t shared_until;        /* shared leases expire then, unless heartbeats put it off */
-	session_id_t valid_session; /* the last session in which a heartbeat was answered */
 	bool fence_told;            /* the kernel was told to drop all pages: the session may end */
 	uint64_t last_seq;          /* the last vol_req.seq */
 	struct req_state *timed;    /* requests of programs that are not answered yet, oldest first */

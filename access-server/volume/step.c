@@ -71,8 +71,6 @@ static bool run_one(struct file *f, struct vol_req *req)
 	if (leaseless_try(f, req))
 		return true;
 	need = op_need(f, req);
-	if (PLANTED(VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
-		req->off = f->inode.current.size;
 	if (!lease_admits(f, req, need))
 		return deferred_without_session(v, req); /* it may have expired since the check above */
 	if (req->stale_from && f->inode.catalog.generation >= req->stale_from) { /* trap L6 */

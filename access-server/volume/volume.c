@@ -109,8 +109,6 @@ void vol_shared_void(struct volume *v)
 	struct file *f;
 
 	v->shared_until = 0;
-	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
-		return;
 	revoke_all_shared(v); /* answers under way bring none */
 	/* These answers wait for a valid session, and then their attributes are too old. */
 	for (struct vol_req *req = v->engine.done; req; req = rs(req)->next)
@@ -458,9 +456,6 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 	vol_enter(v);
 	maps_want_newest(v, r->map);
 	maps_session_up(v);
-	if (PLANTED(VOLUME_BUG_UNPROVEN_KEPT) && before != v->valid_session)
-		before = 0;
-	v->valid_session = given;
 	if (before && before != given) {
 		groups_new_session(v);
 		deleg_lost(v);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "core-server/notes.h"
-#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
 
 struct bare {

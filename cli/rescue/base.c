@@ -164,7 +164,7 @@ static bool is_lacking(struct rescue *r, struct plan *p, const struct plan *orig
 	const bool had_data = origin->inode.fields.pages || origin->inode.retained;
 
 	if (c->n == 0 || (c->by_default && (origin->was_deleted || (had_data && !origin->recorded))))
-		return !PLANTED(STORE_BUG_BASE_IS_HOLE);
+		return true;
 	if (!c->sure && !newer)
 		p->outcome.remarks |= REMARK_FEW_REPLICAS;
 	return false;

@@ -8,14 +8,11 @@
  * again. It does not hold for a sync: the kernel may have dropped what that should have covered (trap A13). */
 #include "common/disk/disk.h"
 
-#include "common/disk/bugs.h"
-
 #define AGAIN_AFTER (500 * NSEC_MSEC)
 
 static bool has_to_wait(const struct disk_req *req)
 {
-	return (req->result == -ENOSPC || req->result == -EDQUOT) &&
-	       (req->op == DISK_WRITE || (req->op == DISK_SYNC && PLANTED(DISK_BUG_SYNC_WAITS)));
+	return (req->result == -ENOSPC || req->result == -EDQUOT) && req->op == DISK_WRITE;
 }
 
 void disk_complete(struct disk *d, struct disk_req *req)
@@ -55,8 +52,6 @@ nsec_t disk_tick(struct disk *d, nsec_t now)
 	while ((req = d->waiting) != NULL) {
 		d->waiting = req->next_waiting;
 		d->waiting_n--;
-		if (req->durable && PLANTED(DISK_BUG_ONLY_SYNCED))
-			req->op = DISK_SYNC;
 		d->ops->submit(d, req);
 	}
 	return NSEC_NEVER;

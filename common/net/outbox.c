@@ -4,7 +4,6 @@
 #include "common/net/outbox.h"
 
 #include "common/base/mem.h"
-#include "common/schedule/bugs.h"
 
 #define SMALL_BYTES (36u << 10) /* 32 KiB of data with its head */
 #define OVERTAKEN_MAX 4 /* with so many waited flows in the queue, small messages take their turn, too */
@@ -37,8 +36,6 @@ static uint64_t flow_of(const struct msg *m)
 {
 	file_id_t changed = msg_changed_file(m);
 
-	if (changed && PLANTED(SCHEDULE_BUG_ONE_QUEUE))
-		return FLOW_OTHER;
 	if (changed)
 		return changed;
 	if (m->payload.len == 0)
@@ -237,7 +234,7 @@ static void send_some(struct outbox *o, struct parcel *p, uint32_t chunk, nsec_t
 	bool declined = false;
 	uint32_t left, bytes;
 
-	if (p->lane == NO_LANE && p->payload.len > 2 * chunk && !PLANTED(SCHEDULE_BUG_NO_PARTS))
+	if (p->lane == NO_LANE && p->payload.len > 2 * chunk)
 		p = take_lane(o, p);
 	left = p->payload.len - p->payload_sent;
 	if (left > 0 && p->payload_sent >= p->plain_until) {
@@ -255,7 +252,7 @@ static void send_some(struct outbox *o, struct parcel *p, uint32_t chunk, nsec_t
 
 static bool is_urgent(enum priority priority, uint64_t bytes)
 {
-	return priority == PRIORITY_WAITED && bytes <= SMALL_BYTES && !PLANTED(SCHEDULE_BUG_NO_PRIORITY);
+	return priority == PRIORITY_WAITED && bytes <= SMALL_BYTES;
 }
 
 static void pump(struct outbox *o, nsec_t now)
@@ -304,8 +301,7 @@ static void enqueue(struct outbox *o, const struct msg *m, uint64_t flow, size_t
 	if (m->payload.len > 0)
 		p->payload = (struct slice){iobuf_get(m->payload.buf), m->payload.off, m->payload.len};
 	msg_encode(m, p->head);
-	fair_add(&o->queue, &p->item, flow, PLANTED(SCHEDULE_BUG_NO_PRIORITY) ? PRIORITY_WAITED : m->priority,
-	         head_bytes + m->payload.len);
+	fair_add(&o->queue, &p->item, flow, m->priority, head_bytes + m->payload.len);
 }
 
 /* True if a message whose flow has nothing queued need not be queued either. */

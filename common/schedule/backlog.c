@@ -1,7 +1,5 @@
 #include "common/schedule/backlog.h"
 
-#include "common/schedule/bugs.h"
-
 #define HORIZON (500 * NSEC_MSEC)
 #define PATIENCE (150 * NSEC_MSEC)
 #define AHEAD_OF_COMMITS_LEAST (10 * NSEC_MSEC) /* without distance, the disks take longer than the link */
@@ -36,7 +34,7 @@ nsec_t backlog_wait(struct backlog *b, const struct backlog_ask *ask, nsec_t now
 		return NSEC_NEVER;
 	if (ask->sought)
 		bound = MAX(ask->least / 2, bound / (uint64_t)MIN(b->horizon / MAX(2 * ask->rtt, 1), 4));
-	if (b->unsettled == 0 || b->unsettled + ask->bytes <= bound || PLANTED(SCHEDULE_BUG_NO_BACKLOG))
+	if (b->unsettled == 0 || b->unsettled + ask->bytes <= bound)
 		return 0;
 	if (backlog_outruns(b))
 		return b->unflushed == 0 || b->unflushed + ask->bytes <= bound ? 0 : NSEC_NEVER;

@@ -6,7 +6,6 @@
 #include "common/schedule/fair.h"
 
 #include "common/base/mem.h"
-#include "common/schedule/bugs.h"
 
 #include <uthash.h>
 #include <utlist.h>
@@ -37,7 +36,7 @@ static struct fair_flow *find(const struct fair_queue *q, uint64_t key)
 /* A project that had no work has saved nothing up. */
 static struct fair_share *share_join(struct fair_queue *q, uint64_t key)
 {
-	const project_t project = PLANTED(SCHEDULE_BUG_NO_SHARES) ? 0 : file_project(key << 2 >> 2);
+	const project_t project = file_project(key << 2 >> 2);
 	struct fair_share *s = &q->shares;
 
 	while (s->project != project && s->next)

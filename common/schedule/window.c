@@ -22,8 +22,6 @@
  *   would only cost it more time for each byte. The sign is a link that runs empty while marks are open. */
 #include "common/schedule/window.h"
 
-#include "common/schedule/bugs.h"
-
 #include <stdlib.h>
 
 #define BYTES_FIRST (64u << 10) /* at least, and for each FIRST_RTT of the round trip */
@@ -82,7 +80,7 @@ bool window_admits(struct window *w, bool urgent)
 {
 	uint64_t on_way = w->sent - w->acked - w->held;
 
-	if (on_way < w->limit || PLANTED(SCHEDULE_BUG_NO_WINDOW))
+	if (on_way < w->limit)
 		return true;
 	w->round.limited = true;
 	return urgent && on_way < w->limit + URGENT_BYTES;
@@ -296,7 +294,7 @@ static uint64_t drain_limit(const struct window *w)
 {
 	nsec_t base = MAX(base_of(w).round, 2 * NEAR);
 
-	if (w->periods <= 2 && w->rtt > base && (!w->eased || PLANTED(SCHEDULE_BUG_STOPS_PACED)))
+	if (w->periods <= 2 && w->rtt > base && !w->eased)
 		return BYTES_MIN;
 	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, BYTES_MIN);
 }

@@ -12,7 +12,6 @@
 
 #include "common/base/mem.h"
 #include "common/base/trace.h"
-#include "common/session/bugs.h"
 #include "common/topology/quorums.h"
 
 #define HEARTBEAT_DEFAULT (200 * NSEC_MSEC)
@@ -513,7 +512,7 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 		if (s->leaderless++ < LEADERLESS_MAX)
 			s->unanswered = 0; /* it is alive, and passes this on once there is a leader */
 		/* A successor does not know since when that is so, and its session may be about to end. */
-		if (s->leaderless == 1 && !s->stats.answered && !PLANTED(SESSION_BUG_NO_DETOUR))
+		if (s->leaderless == 1 && !s->stats.answered)
 			leave_hint(s, m->src, now_of(s));
 		return;
 	}

@@ -1,7 +1,6 @@
 /* One row for each message of msg.h. A message without a row does not compile. */
 #include "common/wire/senders.h"
 
-#include "common/wire/bugs.h"
 #include "common/wire/scope.h"
 
 enum {
@@ -91,9 +90,8 @@ static unsigned claimed_kind(const struct msg *m, enum server_kind kind)
 const char *msg_forbidden(const struct msg *m, server_id_t neighbour, enum server_kind kind, project_t project)
 {
 	if (m->src != neighbour)
-		return kind == SERVER_HINT || PLANTED(WIRE_BUG_ANY_SOURCE)
-		               ? NULL : "it names another server as its source";
-	if (!(senders[m->type] & 1u << kind) && !PLANTED(WIRE_BUG_ANY_KIND))
+		return kind == SERVER_HINT ? NULL : "it names another server as its source";
+	if (!(senders[m->type] & 1u << kind))
 		return "its kind may not send that";
 	if (m->type == MSG_TYPE_admin && kind == SERVER_HINT && !is_verb(m, "rival"))
 		return "that needs an administrator's certificate";

@@ -12,7 +12,6 @@
 #include "common/base/mem.h"
 #include "common/base/trace.h"
 #include "common/session/session.h"
-#include "core-server/replica/bugs.h"
 #include "core-server/replica/replica.h"
 
 #define FILES_CACHED_MAX 4096     /* idle file states kept; more only while busy */
@@ -230,7 +229,7 @@ bool replica_fenced(const struct replica *r);
 void replica_reply(struct replica *r, struct origin to, struct msg *m);
 /* Checks common to all requests for a file. OK, with *out set; otherwise *out may be NULL. */
 enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
-                          bool serves_fenced, struct file_state **out);
+                          struct file_state **out);
 #define EPOCH_ANY UINT64_MAX /* for that: the reader of a snapshot has no lease */
 /* Trap S23: a reply at an older level would leave out the stamps. */
 bool replica_knows_stamps(const struct replica *r);
@@ -286,8 +285,6 @@ bool block_may_lag(const struct file_state *f, uint64_t block, struct version ve
 struct block_state *block_find(const struct file_state *f, uint64_t block);
 /* Version and own `closed` of a block after all accepted changes. */
 struct store_block block_tip(const struct replica *r, const struct file_state *f, uint64_t block);
-/* `closed` that counts for the block, given what its own and a file record say. */
-uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
 /* Durable version, closed and seal of a block, as replies report them. */
 struct durable {
 	struct store_block block;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "common/base/mem.h"
-#include "core-server/store/bugs.h"
 #include "core-server/store/checkpoint/checkpoint.h"
 #include "core-server/store/engine/engine.h"
 #include "core-server/store/index/index.h"

@@ -43,7 +43,7 @@ static void slot_store(struct catalog *c, const struct msg *op, const struct msg
 	size_t len;
 	uint8_t *bytes;
 
-	kept.level = PLANTED(CATALOG_BUG_SLOTS_NEWEST) ? WIRE_LEVEL : (uint8_t)catalog_level(c);
+	kept.level = (uint8_t)catalog_level(c);
 	if (kept.type == MSG_TYPE_r_lease)
 		kept.r_lease.stale = kept.r_lease.pins = kept.r_lease.base = (struct span){0};
 	len = 4 + msg_body_bytes(&kept);
@@ -108,7 +108,7 @@ static bool slot_settles(struct catalog *c, const struct msg *op, const struct h
 	struct cursor cur = {v.p, v.len, false};
 
 	seq = cursor_u32(&cur);
-	if (head->seq == seq && !PLANTED(CATALOG_BUG_NO_SLOTS))
+	if (head->seq == seq)
 		slot_answer(c, cur, reply);
 	else if (head->seq < seq)
 		reply->m.r_status.status = STATUS_INVALID;
@@ -124,7 +124,7 @@ bool catalog_repeated(struct catalog *c, const struct msg *op, struct catalog_re
 	struct key k = key2('r', head->session, head->slot);
 	struct kv_span v;
 
-	if (!h.slotted || PLANTED(CATALOG_BUG_NO_SLOTS))
+	if (!h.slotted)
 		return false;
 	if (!db_get(c, &k, &v) || v.len < 4 || get_u32le(v.p) != head->seq)
 		return false;

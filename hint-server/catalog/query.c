@@ -68,7 +68,6 @@ struct dirents {
 	uint8_t *p;
 	size_t len, size;
 	uint64_t cookie; /* of the last entry */
-	uint64_t place;  /* for CATALOG_BUG_PLACES_COUNTED */
 	bool full;
 };
 
@@ -109,13 +108,6 @@ static bool add_entry(void *ctx, const struct entry *e, struct span name)
 	return !d->full;
 }
 
-static bool add_by_place(void *ctx, const struct entry *e, struct span name)
-{
-	struct dirents *d = ctx;
-
-	return ++d->place <= d->cookie || add_entry(d, &(struct entry){d->place, e->ino, e->type}, name);
-}
-
 uint32_t dirents_bytes(const struct msg_q_readdir *q)
 {
 	return MAX(MIN(q->bytes_max ? q->bytes_max : DIRENTS_BYTES_DEFAULT, DIRENTS_BYTES_MAX),
@@ -125,7 +117,7 @@ uint32_t dirents_bytes(const struct msg_q_readdir *q)
 static enum status q_readdir(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
 {
 	const struct msg_q_readdir *op = &q->q_readdir;
-	struct dirents d = {.size = dirents_bytes(op), .cookie = op->cookie, .place = COOKIE_FIRST - 1};
+	struct dirents d = {.size = dirents_bytes(op), .cookie = op->cookie};
 	struct inode dir;
 
 	if (!inode_load(c, op->dir, &dir))
@@ -137,9 +129,7 @@ static enum status q_readdir(struct catalog *c, const struct msg *q, struct cata
 	d.p = reply_bytes(reply, d.size);
 	dir.parent = parent_for(c, op->session, &dir);
 	d.full = !add_dots(&d, &dir, &d.cookie);
-	if (PLANTED(CATALOG_BUG_PLACES_COUNTED))
-		entries_walk(c, op->dir, d.place, add_by_place, &d);
-	else if (!d.full)
+	if (!d.full)
 		entries_walk(c, op->dir, d.cookie, add_entry, &d);
 	reply->m.r_dirents.next = d.full ? d.cookie : 0;
 	reply->m.r_dirents.bytes = (struct span){d.p, (uint32_t)d.len};
@@ -245,7 +235,7 @@ static enum status q_files(struct catalog *c, const struct msg *q, struct catalo
 
 	if (inos.len % Q_FILES_BYTES != 0)
 		return STATUS_INVALID;
-	if (c->restored.open && !PLANTED(CATALOG_BUG_COLLECTS_EARLY))
+	if (c->restored.open)
 		return STATUS_OK; /* trap A19 */
 	for (uint32_t at = 0; at < inos.len; at += Q_FILES_BYTES) {
 		uint64_t ino = get_u64le(inos.p + at);

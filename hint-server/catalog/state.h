@@ -5,7 +5,6 @@
  * refused request changes nothing. */
 #pragma once
 
-#include "hint-server/catalog/bugs.h"
 #include "hint-server/catalog/operations.h"
 #include "hint-server/catalog/projects.h"
 #include "hint-server/catalog/records/records.h"

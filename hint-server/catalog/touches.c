@@ -223,8 +223,7 @@ static void touch_release(struct touches *t, const struct msg *m)
 {
 	struct inode i;
 
-	if (m->op_release.map && inode_load(t->c, m->op_release.ino, &i) && inode_pinned(t->c, &i) &&
-	    !PLANTED(CATALOG_BUG_MOVES_UNSEEN))
+	if (m->op_release.map && inode_load(t->c, m->op_release.ino, &i) && inode_pinned(t->c, &i))
 		touch(t, i.ino, RECALL_PLACE);
 }
 
@@ -247,7 +246,7 @@ static void touch_snapshot(struct touches *t, const struct msg *m)
 	t->mine = 0;
 	if (n > 0)
 		touch(t, m->op_snapshot.dir, RECALL_META);
-	for (unsigned k = 0; k < (PLANTED(CATALOG_BUG_TAKES_HELD) ? MIN(n, 1u) : n); k++)
+	for (unsigned k = 0; k < n; k++)
 		if (inode_load(t->c, file[k].source, &i) && inode_is(&i, S_IFREG) &&
 		    !(i.sharing & SHARING_SNAPSHOT) &&
 		    file_project(i.ino) == file_project(m->op_snapshot.dir) &&

@@ -36,8 +36,6 @@ static int apply_one(struct hint *h, const struct rlog_entry *e, uint64_t index)
 		hint_fail(h, ERR_VERSION, "the cluster has been upgraded: install the new release here");
 	if (rc || h->node.failed)
 		return rc ? rc : ERR_VERSION;
-	if (op.type == MSG_TYPE_op_shown && !h->leader->elected && PLANTED(HINT_BUG_SHOWN_BY_LEADER))
-		return catalog_apply(h->catalog, index, NULL, &h->reply);
 	rc = catalog_apply(h->catalog, index, &op, &h->reply);
 	level_follow(h);
 	timeline_applied(h, e->term);

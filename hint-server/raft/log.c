@@ -3,7 +3,6 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
-#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/log_private.h"
 
 #include <stdio.h>
@@ -250,10 +249,6 @@ static void sync_done(struct disk_req *req)
 {
 	struct rlog *l = container_of(req, struct rlog, req[3]);
 
-	if (req->result && PLANTED(RAFT_BUG_SYNC_RETRIED)) {
-		disk_submit(l->disk, req);
-		return;
-	}
 	if (req->result)
 		fail(l, req->result, "a sync");
 	else
@@ -266,7 +261,7 @@ static void part_done(struct rlog *l, const struct disk_req *req)
 		l->req_error = req->result;
 	if (--l->reqs > 0)
 		return;
-	if (l->req_error && !(req->durable && PLANTED(RAFT_BUG_SYNC_RETRIED))) {
+	if (l->req_error) {
 		fail(l, l->req_error, "a write");
 		return;
 	}

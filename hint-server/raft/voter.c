@@ -312,7 +312,7 @@ void voter_checkpoint(struct voter *v, uint64_t index, unsigned trailing)
 
 void voter_trim_beginning(struct voter *v, uint64_t durable)
 {
-	if (v->running && !v->installing && !PLANTED(RAFT_BUG_OWN_BEGINNING))
+	if (v->running && !v->installing)
 		checkpoint(v, durable, (unsigned)(durable - VOTER_BEGINNING));
 }
 

@@ -67,7 +67,7 @@ static bool out_of_place(const struct voter *v, const struct raft_message *m)
 static bool builds_on_own_beginning(const struct voter *v, const struct msg *m, const struct raft_message *rm)
 {
 	return rm->type == RAFT_APPEND_ENTRIES && rm->append_entries.prev_log_index < VOTER_BEGINNING &&
-	       m->raft.origin && !voter_may_vote(v) && !PLANTED(RAFT_BUG_OWN_BEGINNING);
+	       m->raft.origin && !voter_may_vote(v);
 }
 
 /* libraft refuses its vote unless its own log gives it one. But the candidate may have the entry that does, and
@@ -81,7 +81,7 @@ static int step_as_voter(struct voter *v, struct raft_event *e)
 	for (unsigned i = 0; i < conf->n; i++)
 		if (conf->servers[i].id == v->config.self && conf->servers[i].role != RAFT_VOTER)
 			self = &conf->servers[i];
-	if (!self || PLANTED(RAFT_BUG_ROLE_DECIDES))
+	if (!self)
 		return voter_step(v, e);
 	self->role = RAFT_VOTER;
 	rc = voter_step(v, e); /* it changes no members, so `self` stays */

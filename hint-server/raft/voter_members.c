@@ -123,7 +123,7 @@ int voter_members_arrive(struct voter *v, const struct raft_append_entries *a)
 {
 	if (!is_pending(v) || v->installing || a->n_entries == 0 || a->entries[0].type != RAFT_CHANGE ||
 	    a->prev_log_index < v->members.version ||
-	    rlog_term_of(v->log, a->prev_log_index) != a->prev_log_term || PLANTED(RAFT_BUG_CHANGE_UNDONE))
+	    rlog_term_of(v->log, a->prev_log_index) != a->prev_log_term)
 		return 0;
 	return confirm(v);
 }
@@ -136,7 +136,7 @@ bool voter_withholds(const struct voter *v, uint64_t index, uint64_t to)
 {
 	return is_pending(v) && index >= v->members.version &&
 	       hint_list_has_vote(&v->committed, (server_id_t)to) &&
-	       !hint_list_has_vote(&v->members, (server_id_t)to) && !PLANTED(RAFT_BUG_DEMOTED_EARLY);
+	       !hint_list_has_vote(&v->members, (server_id_t)to);
 }
 
 static bool append_one(struct voter *v, enum raft_entry_type type, struct raft_buffer buf)
@@ -153,7 +153,7 @@ static bool term_is_established(struct voter *v)
 {
 	const uint64_t term = v->raft.current_term;
 
-	if (rlog_term_of(v->log, v->raft.commit_index) == term || PLANTED(RAFT_BUG_CHANGE_FIRST))
+	if (rlog_term_of(v->log, v->raft.commit_index) == term)
 		return true;
 	if (rlog_term_of(v->log, rlog_last(v->log)) != term)
 		(void)append_one(v, RAFT_BARRIER,

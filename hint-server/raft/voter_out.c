@@ -98,7 +98,7 @@ void voter_post_append(struct voter *v, struct raft_message *m)
 			CHECK(e);
 			if (n && bytes + e->len > APPEND_BYTES_MAX)
 				break;
-			if (n && e->type == RAFT_CHANGE && !PLANTED(RAFT_BUG_CHANGE_INSIDE))
+			if (n && e->type == RAFT_CHANGE)
 				break;
 			bytes += e->len;
 			entries[n] = (struct raft_entry){

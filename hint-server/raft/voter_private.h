@@ -9,7 +9,6 @@
  * voter_refill.c entries for a follower that lost its log */
 #pragma once
 
-#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/raft_change.h"
 #include "hint-server/raft/raft_wire.h"
 #include "hint-server/raft/voter.h"

@@ -55,7 +55,7 @@ void voter_answered(struct voter *v, const struct raft_message *m)
 	uint64_t had = p->has;
 	raft_index match;
 
-	if (PLANTED(RAFT_BUG_NEW_LOG_EMPTY) || !voter_leads(v) || r->term != v->raft.current_term ||
+	if (!voter_leads(v) || r->term != v->raft.current_term ||
 	    raft_match_index(&v->raft, m->server_id, &match) || r->rejected > match ||
 	    (!refills && r->rejected == 0))
 		return;

@@ -145,8 +145,6 @@ void voter_raise_sole_term(struct voter *v)
 /* The only voter of a cluster that has just been formatted has nobody to ask. */
 static bool needs_no_proof(const struct voter *v)
 {
-	if (PLANTED(RAFT_BUG_PROOF_BY_FILE) && !hint_list_has_vote(&v->config.first, v->config.self))
-		return true;
 	return v->members.version == 0 && voter_is_sole(v);
 }
 

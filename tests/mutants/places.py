@@ -3,10 +3,14 @@
 import os
 import random
 import re
+import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 HERE = os.path.dirname(os.path.realpath(__file__))
+sys.path.append(os.path.join(os.path.dirname(HERE), "planted"))
+
+import entries
 
 SWAPS = {"==": "!=", "!=": "==", "<": "<=", "<=": "<", ">": ">=", ">=": ">", "&&": "||", "||": "&&", "+": "-",
          "-": "+", "+=": "-=", "-=": "+="}
@@ -18,8 +22,8 @@ KINDS = {
     "condition": re.compile(r"(?<=\bif )\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)(?=$| )"),
     "call": re.compile(r"(?<=\t)[a-z]\w*\(.*\);$"),
 }
-# What only watches, talks or frees memory (which is the address sanitizer's), and the simulator's planted bugs.
-SKIPPED = re.compile(r"CHECK|_free\(|_BUG_|\btrace|\blog_|printf|^\S|^#|^\s*(?:static|case|for \()?.*\[\d+\];$")
+# What only watches, talks or frees memory (which is the address sanitizer's).
+SKIPPED = re.compile(r"CHECK|_free\(|\btrace|\blog_|printf|^\S|^#|^\s*(?:static|case|for \()?.*\[\d+\];$")
 NO_CODE = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.S)
 
 
@@ -95,19 +99,23 @@ def draw(read: Callable[[str], str], files: list[str], number: int) -> Fault:
 
 def chosen(read: Callable[[str], str]) -> list[Fault]:
     """The entries of chosen.txt. One that does not apply is an error."""
-    with open(os.path.join(HERE, "chosen.txt")) as file:
-        entries = re.findall(r"^(\S+\.c): (.*)\n((?:-.*\n)+)((?:\+.*\n)*)", file.read(), re.M)
-    faults, bad = [], 0
-    for path, title, minus, plus in entries:
-        was, now = (re.sub(r"^[-+]", "", text[:-1], flags=re.M) for text in (minus, plus))
-        times = f"\n{read(path)}\n".count(f"\n{was}\n")
-        if times != 1:
-            print(f"chosen.txt: {path}: {title}: these lines stand there {times} times instead of once:\n{was}")
-            bad += 1
-        faults.append(Fault(path, "", was, now, title))
-    if bad:
-        raise SystemExit(f"{bad} chosen faults do not apply: change their lines in tests/mutants/chosen.txt")
+    faults = []
+    try:
+        for entry in entries.read(entries.CHOSEN):
+            entry.start(read(entry.path).split("\n"))
+            faults.append(Fault(entry.path, "", "\n".join(entry.was()), "\n".join(entry.now()), entry.title))
+    except entries.Stale as error:
+        raise SystemExit(str(error)) from None
     return faults
+
+
+def with_bugs(path: str, source: str) -> str | None:
+    """A file as access_with_bugs has it; None if a fault has changed the lines of a planted bug."""
+    bugs = entries.planted_bugs().get(path)
+    try:
+        return entries.with_bugs(source, bugs) if bugs else source
+    except entries.Stale:
+        return None
 
 
 def equivalent() -> set[tuple[str, str]]:

@@ -15,7 +15,7 @@ from shutil import rmtree, which
 from tempfile import mkdtemp
 from typing import NamedTuple
 
-from places import Fault, room_of
+from places import Fault, room_of, with_bugs
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -208,6 +208,11 @@ class Tree:
             self.links[target] = shlex.split(said.stdout)
         return self.links[target]
 
+    def link_command(self, program: str) -> list[str]:
+        command = self.last_command(f"bin/{program}")
+        words = command[command.index("&&") + 1:]
+        return words[:words.index("&&")]
+
     def archive(self, path: str) -> str:
         """The library of a file, with the changed object. Returns its name."""
         command = self.commands[path]
@@ -223,9 +228,7 @@ class Tree:
 
     def link(self, program: str, path: str, name: str) -> bool:
         """A program with the changed object, or without a path the right one; False if it has no such thing."""
-        command = self.last_command(f"bin/{program}")
-        words = command[command.index("&&") + 1:]
-        words = words[:words.index("&&")]
+        words = self.link_command(program)
         library, room = os.path.join(self.own, f"lib{name}.a"), f"tests/sim/{name}.o"
         if room in words:       # the simulator has some libraries as one object each, which hides names
             whole = os.path.join(self.own, "room.o")
@@ -242,6 +245,21 @@ class Tree:
         if any(word.endswith("/teardown.c.o") for word in words):       # unit tests
             quick.append(self.runner)
         subprocess.run([*changed, *quick, "-Wl,-S"], cwd=self.build, check=True)
+        return True
+
+    def link_with_bugs(self, fault: Fault) -> bool:
+        """access_with_bugs, with the fault in a copy that has the planted bugs, too. Its object comes before the
+        libraries, so theirs is left out."""
+        source = with_bugs(fault.path, fault.planted(self.read(fault.path)))
+        if source is None or not fault.path.startswith("access-server/fuse/"):      # as far as its tests go
+            return False
+        words, copy = self.commands[fault.path], os.path.join(self.own, "with_bugs.o")
+        subprocess.run([*words[:words.index("-o")], "-g0", "-w", "-o", copy, "-c", "-x", "c", "-"],
+                       input=source.encode(), cwd=self.build, check=True)
+        words = self.link_command("access_with_bugs")
+        at = words.index("-o")
+        subprocess.run([*words[:at], copy, "-o", os.path.join(self.own, "access_with_bugs"), *words[at + 2:]],
+                       cwd=self.build, check=True)
         return True
 
     def ends(self, *words: str, patience: int = ASLEEP) -> int | None:
@@ -320,6 +338,7 @@ class Tree:
                 return " ".join((program, *words))
         if room.lab:
             linked |= {server: self.link(server, fault.path, name) for server in SERVERS}
+            linked["access_with_bugs"] = self.link_with_bugs(fault)
             tests = list(dict.fromkeys((*LAB_OF_FILE.get(fault.path, ()), *room.lab)))
             for test in tests if thorough else tests[:1]:
                 if self.lab_fails(test):

@@ -20,13 +20,18 @@ endif()
 # The servers are separate programs; here they share one. Names that only a library's own files use
 # become local to it: sim_isolate(target prefix) gives an object whose only globals are prefix*.
 function(sim_isolate target prefix)
-	set(object ${CMAKE_CURRENT_BINARY_DIR}/${target}.o)
-	add_custom_command(OUTPUT ${object}
-		COMMAND ${CMAKE_LINKER} -r -o ${object} --whole-archive $<TARGET_FILE:${target}>
-		COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=${prefix}* ${object}
-		DEPENDS ${target} VERBATIM)
-	set_source_files_properties(${object} PROPERTIES EXTERNAL_OBJECT TRUE GENERATED TRUE)
-	set(SIM_OBJECTS ${SIM_OBJECTS} ${object} PARENT_SCOPE)
+	if(NOT TARGET ${target}_with_bugs)
+		dc_with_bugs(${target}_with_bugs ${target})
+	endif()
+	foreach(kind "" _with_bugs)
+		set(object ${CMAKE_CURRENT_BINARY_DIR}/${target}${kind}.o)
+		add_custom_command(OUTPUT ${object}
+			COMMAND ${CMAKE_LINKER} -r -o ${object} --whole-archive $<TARGET_FILE:${target}${kind}>
+			COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=${prefix}* ${object}
+			DEPENDS ${target}${kind} VERBATIM)
+		set_source_files_properties(${object} PROPERTIES EXTERNAL_OBJECT TRUE GENERATED TRUE)
+		set(SIM_OBJECTS${kind} ${SIM_OBJECTS${kind}} ${object} PARENT_SCOPE)
+	endforeach()
 endfunction()
 
 if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volume AND TARGET dc_sim_disk)
@@ -77,7 +82,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
 		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_codec dc_image_memory dc_nbd_parse dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
-		dc_ctl dc_base PkgConfig::XXHASH)
+		dc_ctl dc_plant dc_base PkgConfig::XXHASH)
 
 	# sim_test(name [QUICK] SECONDS n words...): the simulator with these words. Each run is a process of its own: with
 	# large pages it spends a third of the time. QUICK: it is a part of `make test`.
@@ -163,7 +168,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(kept_local QUICK SECONDS 1 --scenario local --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_local.txt --jobs 1)
 		sim_test(kept_restore QUICK SECONDS 1 --scenario restore-snapshots
 		         --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_restore.txt --jobs 1)
-		sim_test(planted_bugs SECONDS 150 --bugs --jobs 1)
+		dc_with_bugs(sim_with_bugs sim ${SIM_OBJECTS_with_bugs})
+		dc_test(sim_planted_bugs COMMAND $<TARGET_FILE:sim_with_bugs> --bugs --jobs 1 LABELS sim COMPUTES SECONDS 150
+			ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 		dc_test(sim_new_seeds COMMAND $<TARGET_FILE:sim> --soak 30 --jobs 1 LABELS check spare COMPUTES SECONDS 30)
 	endif()
 endif()

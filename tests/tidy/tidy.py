@@ -118,20 +118,19 @@ def check_file(path, raw):
 
 
 def check_planted_bugs(path, text):
-    """Each has a number of its own (common/base/planted.h), and is asked for in one way."""
+    """Each has a number of its own (tests/planted/planted.h), and none stands in the product."""
     line = lambda found: text.count("\n", 0, found.start()) + 1
     for enum in re.finditer(r"\benum \w+_bug \{(.*?)\}", text, flags=re.S):
-        if not path.endswith("/bugs.h"):
-            yield line(enum), "planted bugs are listed in their component's bugs.h"
+        if not path.startswith("tests/planted/"):
+            yield line(enum), "planted bugs are listed in tests/planted"
         if enum.group(1).count("=") != 1 or not re.match(r"\s*\w+_BUGS = PLANTED_\w+,", enum.group(1)):
             yield line(enum), "an enum of bugs begins with X_BUGS = PLANTED_X, and gives no other number"
         if enum.group(1).count(",") > PLANTED_RANGE:
             yield line(enum), "more bugs than PLANTED_RANGE"
-    if path.startswith("tests/") or path.endswith("/bugs.h"):
+    if path.startswith("tests/"):
         return
-    for bug in re.finditer(r"PLANTED\([^()]*\)|\b([A-Z]+_BUG_\w+)", text):
-        if bug.group(1):
-            yield line(bug), f"write PLANTED({bug.group(1)})"
+    for bug in re.finditer(r"\bPLANTED\b|\b[A-Z]+_BUG_\w+", text):
+        yield line(bug), "a planted bug is an entry in tests/planted: see tests/README.md"
 
 
 def check_targets(root, commands, paths):

@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-#include "access-server/fuse/bugs.h"
 #include "access-server/fuse/mount/mount.h"
 
 #define SAVED_READERS 33                    /* the threads, and the loop */
@@ -44,5 +43,5 @@ struct saved_mount {
  * kernel's word says nothing about it. */
 static inline bool saved_runs_again(bool kernel_waits, bool writeback)
 {
-	return kernel_waits || (writeback && !PLANTED(FS_BUG_ANSWERED_DONE));
+	return kernel_waits || writeback;
 }

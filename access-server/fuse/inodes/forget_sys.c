@@ -18,10 +18,8 @@
 #include "common/base/mem.h"
 
 #define KNOWN_MAX 1000000
-#define KNOWN_MAX_EARLY 4000
 #define TURN 2048     /* inodes at a time, */
 #define TURN_MIN 256  /* ... or so many if the loop has worked for long */
-#define TURN_EARLY 2
 /* a remount for deleted inodes that a predecessor knew; they may be in use */
 #define ADOPTED_EVERY (300 * NSEC_SEC)
 
@@ -35,9 +33,7 @@ struct forgotten {
 
 static void forget_some(struct fs *fs)
 {
-	const unsigned most = PLANTED(FS_FORGET_EARLY) ? TURN_EARLY : TURN;
-
-	for (unsigned i = 0; i < most && fs->forgotten && (i < TURN_MIN || !clock_turn_over()); i++) {
+	for (unsigned i = 0; i < TURN && fs->forgotten && (i < TURN_MIN || !clock_turn_over()); i++) {
 		struct forgotten *f = fs->forgotten;
 
 		if (f->n > 0) {
@@ -71,7 +67,7 @@ void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n)
 /* Inodes in use stay. If they are very many, the next try waits for a quarter of the limit more. */
 static void bound(struct fs *fs, nsec_t now)
 {
-	const uint64_t most = PLANTED(FS_FORGET_EARLY) ? KNOWN_MAX_EARLY : KNOWN_MAX;
+	const uint64_t most = KNOWN_MAX;
 	const uint64_t known = fs->stats.inodes_known;
 	const dev_t device = makedev(fs->connection.major, fs->connection.minor);
 	const struct asked a = {.what = ASK_FORGET, .size = device};

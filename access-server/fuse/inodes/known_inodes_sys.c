@@ -202,17 +202,17 @@ static nsec_t pause_for(unsigned known)
 
 nsec_t known_watch(struct fs *fs, nsec_t now)
 {
-	const unsigned known = HASH_COUNT(fs->known), most = PLANTED(FS_REST_EARLY) ? 0 : AWAKE_LONG;
+	const unsigned known = HASH_COUNT(fs->known);
 	bool fruit = false;
 	nsec_t pause;
 
-	if (known <= most)
+	if (known <= AWAKE_LONG)
 		return NSEC_NEVER;
 	/* One that was not used since it was last looked at rests. */
-	pause = most ? pause_for(known) : PAUSE;
+	pause = pause_for(known);
 	if (now < fs->rest_at)
 		return fs->rest_at;
-	for (unsigned n = MIN(known, LOOKS); n > 0 && HASH_COUNT(fs->known) > most; n--) {
+	for (unsigned n = MIN(known, LOOKS); n > 0 && HASH_COUNT(fs->known) > AWAKE_LONG; n--) {
 		struct known *k = fs->awake;
 		bool used = k->used;
 

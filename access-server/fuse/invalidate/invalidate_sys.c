@@ -69,7 +69,6 @@ static void deliver_done(struct letter *letter)
 	} else if (in->cookie) {
 		vol_invalidated(in->fs->volume, in->cookie);
 	}
-	iobuf_put(in->stored.buf);
 	mem_free(in->ranges);
 	mem_free(in);
 }
@@ -97,14 +96,6 @@ static void drop_entry(struct invalidation *in)
 		in->cookie = 0;
 }
 
-static void store(struct invalidation *in)
-{
-	struct fuse_bufvec data = FUSE_BUFVEC_INIT(in->stored.len);
-
-	data.buf[0].mem = in->stored.buf->data + in->stored.off;
-	fuse_lowlevel_notify_store(in->fs->session, in->ino, (off_t)in->off, &data, 0);
-}
-
 static void drop_each(const struct invalidation *in)
 {
 	for (unsigned i = 0; i < in->ranges_n; i++) {
@@ -124,9 +115,7 @@ static void drop(struct invalidation *in)
 
 	if (in->again)
 		nanosleep(&(struct timespec){.tv_nsec = AGAIN_AFTER}, NULL);
-	if (in->stored.buf)
-		store(in);
-	else if (in->ranges)
+	if (in->ranges)
 		drop_each(in);
 	else if (in->entry && in->name_len)
 		drop_entry(in);
@@ -281,15 +270,6 @@ struct invalidation *forget_then(struct fs *fs, uint64_t dir, const char *name, 
 		then->drops++;
 	give(fs, INVALIDATE_NAMES, in);
 	return in;
-}
-
-void store_pages(struct fs *fs, uint64_t ino, uint64_t off, struct slice data)
-{
-	struct invalidation *in = mem_new(sizeof(*in));
-
-	*in = (struct invalidation){.fs = fs, .ino = ino, .off = off, .len = data.len, .stored = data};
-	iobuf_get(data.buf);
-	give(fs, INVALIDATE_OWN, in);
 }
 
 static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, uint64_t cookie)

@@ -12,7 +12,7 @@
 
 #include "common/base/descriptors.h"
 
-#define MESSAGE_BYTES (132u << 10) /* a name takes far less; FS_BUG_STORE sends pages */
+#define MESSAGE_BYTES (8u << 10) /* a name takes far less */
 
 /* --- in the process --- */
 

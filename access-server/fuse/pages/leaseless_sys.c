@@ -133,7 +133,7 @@ void bulk_read_answered(struct call *c)
 {
 	struct bulk_read *r = c->bulk_read;
 	struct known *k = known_find(c->fs, c->req.ino);
-	const bool leaves_pages = c->req.rc == 0 && c->req.as_of_seq && !PLANTED(FS_BUG_LEFTOVERS);
+	const bool leaves_pages = c->req.rc == 0 && c->req.as_of_seq;
 	const bool counts_on = leaves_pages && r->to == r->from;
 
 	c->bulk_read = NULL;

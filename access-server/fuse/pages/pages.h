@@ -27,7 +27,6 @@ struct invalidation {
 	nsec_t look_at;              /* when to see if a call holds it up; 0: not in fs.recalls */
 	struct invalidation *held_prev, *held_next;
 	struct invalidator *by;
-	struct slice stored;         /* FS_BUG_STORE: data to store in the cache */
 	nsec_t since;
 	uint64_t calls;              /* how many had arrived by then */
 	bool posted;                 /* counted in fs.dropping */
@@ -66,7 +65,6 @@ bool leftover_ends(struct known *k);   /* true: that was the last one */
 void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len);
 /* Takes ownership of `list`. Calls recall_others_dropped() afterwards. */
 void drop_ranges(struct fs *fs, uint64_t ino, struct pages *list, unsigned n, uint64_t recall);
-void store_pages(struct fs *fs, uint64_t ino, uint64_t off, struct slice data); /* for FS_BUG_STORE */
 /* Makes the kernel forget a directory entry, then answers `then` (may be NULL), unless the caller clears that
  * before. */
 struct invalidation *forget_then(struct fs *fs, uint64_t dir, const char *name, struct call *then);

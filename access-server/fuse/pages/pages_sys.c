@@ -48,7 +48,7 @@ static void note_overtaking(struct known *k, const struct call *read)
 	DL_FOREACH2(k->writing, w, io_next) {
 		struct overtaking *o;
 
-		if (!overlap(&w->req, &read->req) || PLANTED(FS_BUG_OVERTAKEN))
+		if (!overlap(&w->req, &read->req))
 			continue;
 		o = mem_new(sizeof(*o));
 		*o = (struct overtaking){w->overtaken, read->req.off, read->req.len};
@@ -121,8 +121,7 @@ static bool hold_uncached(struct call *c, struct known *k)
 {
 	struct vol_req at = done_at(&c->req);
 
-	if (!may_have_pages(k) || (c->req.rc && !c->req.out_len) || at.len == 0 ||
-	    PLANTED(FS_BUG_UNCACHED))
+	if (!may_have_pages(k) || (c->req.rc && !c->req.out_len) || at.len == 0)
 		return false;
 	drop_pages(c->fs, k->ino, at.off, at.len, c);
 	empty_when_quiet(c->fs, k, clock_boottime());
@@ -133,7 +132,7 @@ static bool hold_reader(struct call *c, const struct known *k)
 {
 	const struct call *w;
 
-	if (!may_have_pages(k) || PLANTED(FS_BUG_EARLY))
+	if (!may_have_pages(k))
 		return false;
 	DL_FOREACH2(k->changing, w, io_next) {
 		struct vol_req at = done_at(&w->req);
@@ -186,9 +185,7 @@ static void answered(struct call *c)
 	if (!k || c->req.rc)
 		return;
 	k->cached_at = clock_boottime();
-	if (PLANTED(FS_BUG_STORE) && c->req.op == VOL_READ && c->req.out.len)
-		store_pages(c->fs, k->ino, c->req.off, c->req.out);
-	if (!c->req.no_cache || (c->bulk_read && c->req.as_of_seq) || PLANTED(FS_BUG_LEFTOVERS))
+	if (!c->req.no_cache || (c->bulk_read && c->req.as_of_seq))
 		return;
 	leftover_begins(k);
 	if (c->req.remote) {

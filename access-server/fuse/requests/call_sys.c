@@ -150,7 +150,6 @@ static void deliver_call(struct letter *letter)
 		read_begins(&c->fs->reading, c->req.len);
 	DL_APPEND(c->fs->calls, c);
 	c->req.done = on_done;
-	CHECK(!PLANTED(FS_POISON) || c->req.name.len != 6 || memcmp(c->req.name.p, "poison", 6) != 0);
 	if (size_asked(c))
 		return;
 	size_changer(c);

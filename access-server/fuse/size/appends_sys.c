@@ -30,7 +30,7 @@ bool append_holds(struct call *c)
 	bool append = r->op == VOL_WRITE && r->flags & VOL_F_APPEND && !c->cached;
 	struct known *k = append ? known_find(c->fs, r->ino) : NULL;
 
-	if (!k || PLANTED(FS_BUG_PIECES))
+	if (!k)
 		return false;
 	if (!k->appending && (!k->size.known || r->off <= MAX(k->size.size, k->append_next))) {
 		begin(k, c);
@@ -166,7 +166,7 @@ void append_undo(struct call *c)
 		return;
 	k->undo = 0;
 	if (!cuts || r->valid != VOL_ATTR_SIZE || r->handle != handle || !is_kernels_size(k, r->size) ||
-	    clock_boottime() >= k->undo_until || PLANTED(FS_BUG_UNDO))
+	    clock_boottime() >= k->undo_until)
 		return;
 	r->flags |= VOL_F_UNDO;
 	r->len = k->pieces.handle == r->handle ? k->pieces.written_to : 0;

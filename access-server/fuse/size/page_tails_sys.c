@@ -123,7 +123,7 @@ void tails_size_seen(struct fs *fs, struct known *k, uint64_t size)
 /* The caller will zero what lies behind its kernel's size when it wakes up. The file had `before` bytes. */
 static void caller_grows(struct fs *fs, struct known *k, uint64_t before, uint64_t size)
 {
-	if (MIN(before, size) > k->tails.shown && k->tails.shown % fs->page_bytes && !PLANTED(FS_BUG_TAILS))
+	if (MIN(before, size) > k->tails.shown && k->tails.shown % fs->page_bytes)
 		settle(fs, k, size);
 	else
 		show(fs, k, size);
@@ -233,7 +233,7 @@ void tails_begin(struct call *c)
 	const bool concerns = reads || empties || c->changes || call_is_writeback(c);
 	struct known *k = concerns ? known_find(c->fs, r->ino) : NULL;
 
-	if (!k || PLANTED(FS_BUG_TAILS))
+	if (!k)
 		return;
 	if (reads) {
 		read_begins(c, k);

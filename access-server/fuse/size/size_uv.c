@@ -169,7 +169,7 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a)
 
 	if (k && !k->changers && k->changer == c->thread)
 		kernel_size_awake(&k->size, k->size.callers); /* this thread's own change is through */
-	if (!k || fs->sizes.askers.ask < 0 || PLANTED(FS_BUG_SIZES))
+	if (!k || fs->sizes.askers.ask < 0)
 		return false;
 	if (kernel_size_is(&k->size, a->size) && !k->leftovers && !tails_below(k, a->size))
 		return false;

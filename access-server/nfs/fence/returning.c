@@ -105,7 +105,7 @@ static void go_on(struct caller *c)
 static void refuse_lost(struct caller *c, const struct away *a)
 {
 	for (unsigned i = 0; i < a->n; i++)
-		if (!a->file[i].mtime && !PLANTED(NFS_BUG_MOVED_ON))
+		if (!a->file[i].mtime)
 			writers_refuse(c->n, &c->addr, a->file[i].ino, a->file[i].era, a->file[i].loss);
 }
 
@@ -211,8 +211,6 @@ static void on_looked(struct vol_req *req)
 	}
 	l->busy = false;
 	t->away.file[l->i].found = req->rc == 0 ? req->attr.mtime : 0;
-	if (PLANTED(NFS_BUG_UNCHANGED) && t->why == RETURNS)
-		t->away.file[l->i].found = 1;
 	if (--t->left == 0)
 		judge(t);
 }
@@ -270,7 +268,7 @@ static void begin(struct caller *c, enum why why)
 	struct task *t = mem_new(sizeof(*t));
 	int len = snprintf(t->name, sizeof(t->name), NOTE_NAME);
 
-	for (unsigned i = 0; i < sizeof(c->addr.ip) && !PLANTED(NFS_BUG_ANYBODY); i++)
+	for (unsigned i = 0; i < sizeof(c->addr.ip); i++)
 		len += snprintf(t->name + len, 3, "%02x", c->addr.ip[i]);
 	t->of = c;
 	t->why = why;

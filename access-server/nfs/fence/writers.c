@@ -135,7 +135,7 @@ static void see_loss(struct nfs *n, struct written *w)
 		return;
 	note_lost(n, w);
 	for (struct writer *r = w->writers; r; r = r->next)
-		if (!r->closed && (all || r->writes || PLANTED(NFS_BUG_ONE_OPEN)))
+		if (!r->closed && (all || r->writes))
 			refuse(n, r, new_era(n, r), all || !r->writes ? LOSS_OF_ALL : LOSS_OF_WRITERS);
 }
 
@@ -201,7 +201,7 @@ bool writers_admit(struct nfs *n, const struct nfs_client_addr *client, uint64_t
 		return true;
 	see_loss(n, w);
 	r = find_writer(w, client);
-	return !r || era >= r->era || PLANTED(NFS_BUG_JOINED);
+	return !r || era >= r->era;
 }
 
 void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era,

@@ -97,7 +97,7 @@ bool reply_cache_hit(struct op *op)
 	struct repeat *r;
 	uint64_t key;
 
-	if (!changes(c->rpc.proc) || PLANTED(NFS_BUG_REPEATED))
+	if (!changes(c->rpc.proc))
 		return false;
 	key = key_of(n, c);
 	HASH_FIND(hh, n->v3.replies, &key, sizeof(key), r);

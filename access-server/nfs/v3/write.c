@@ -7,7 +7,7 @@
 
 uint64_t nfs_verifier(const struct nfs *n)
 {
-	return (PLANTED(NFS_BUG_VERIFIER) ? 0 : n->boot) + vol_losses(n->v);
+	return n->boot + vol_losses(n->v);
 }
 
 /* --- WRITE --- */
@@ -38,8 +38,6 @@ static void write_done(struct op *op, int rc)
 /* libnfs would not send lost data again. */
 static unsigned sync_flags(const struct op *op)
 {
-	if (PLANTED(NFS_BUG_SYNC_EARLY))
-		return 0;
 	if (nfs_call_is_libnfs(op->c))
 		return VOL_F_SYNC;
 	switch (op->c->args.nfs3.write.stable) {
@@ -114,10 +112,6 @@ void proc_commit(struct op *op)
 {
 	if (!v3_file(op, &op->c->args.nfs3.commit.file))
 		return;
-	if (PLANTED(NFS_BUG_COMMIT_EARLY)) {
-		commit_done(op, 0);
-		return;
-	}
 	serve_start(op, VOL_FSYNC, op->v3.ino, commit_done);
 	op->req.handle = writers_find(op->n, op->v3.ino);
 	op->req.flags = VOL_F_SYNC;

@@ -93,8 +93,6 @@ void op_lockt(struct compound *co)
 
 static void on_lock(struct op *op, int rc)
 {
-	if (rc == -ESTALE && PLANTED(NFS_BUG_CLAIMED))
-		rc = 0;
 	if (rc != -EAGAIN) {
 		serve_answer(op, rc);
 		return;
@@ -112,7 +110,7 @@ static void on_opened(struct op *op, int rc)
 	op->of->era = op->v3.era;
 	serve_start(op, VOL_SETLK, op->v3.ino, on_lock);
 	op->req.handle = writers_find_to_lock(op->n, op->v3.ino, op->of->by_writer);
-	if (op->of->a.lock.reclaim && !PLANTED(NFS_BUG_UNASKED))
+	if (op->of->a.lock.reclaim)
 		op->req.flags = VOL_F_CLAIM | (op->of->by_writer ? 0u : VOL_F_READ_ONLY);
 	set_lock(op);
 	serve_submit(op);

@@ -80,7 +80,7 @@ static void look_later(struct marker *m)
 
 static void judge(struct marker *m, bool others_write)
 {
-	if (others_write && !PLANTED(NFS_BUG_UNSHARED))
+	if (others_write)
 		m->verdict = SHARED;
 	else if (m->held == SHARED)
 		m->verdict = ALONE;
@@ -128,7 +128,7 @@ static void advance(struct marker *m)
 		return;
 	} else if (m->held == NONE) {
 		if (now_of(m) >= m->due)
-			ask(m, VOL_SETLK, ALONE, m->claims && !PLANTED(NFS_BUG_UNMARKED));
+			ask(m, VOL_SETLK, ALONE, m->claims);
 	} else {
 		if (m->verdict == NONE && now_of(m) >= m->due)
 			look(m);

@@ -78,8 +78,6 @@ void op_sequence(struct compound *co)
 		return;
 	}
 	slot = &s->slot[a->slot];
-	if (PLANTED(NFS_BUG_SLOT) && a->sequence == slot->sequence)
-		slot->sequence--, slot->busy = false;
 	status = look(slot, a->sequence, asked);
 	if (status != NFS4_OK) {
 		compound_next(co, status);

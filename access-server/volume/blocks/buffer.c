@@ -9,7 +9,6 @@
  * A recall waits for the kernel, and the kernel for its writebacks. So these are not bound by their file's
  * backlog, and may exceed the buffer by a quarter. */
 #include "access-server/volume/blocks/writer.h"
-#include "common/schedule/bugs.h"
 
 #define LITTLE_SHARE 256 /* of the buffer */
 #define SOUGHT_FOR (2 * NSEC_SEC)
@@ -83,7 +82,7 @@ static bool buffer_takes(const struct file *f, const struct vol_req *req)
 	const struct volume *v = f->v;
 	/* Entries share their data with records, but may stay longer. A replay has its entry already. */
 	const uint64_t used = MAX(v->blocks.buffered, req->flags & VOL_F_REPLAY ? 0 : v->ledger.bytes);
-	uint64_t limit = PLANTED(VOLUME_BUG_UNBOUNDED) ? UINT64_MAX / 2 : v->config.buffer_bytes;
+	uint64_t limit = v->config.buffer_bytes;
 
 	if (req->flags & VOL_F_WRITEBACK)
 		limit += limit / 4;
@@ -94,7 +93,7 @@ static bool buffer_takes(const struct file *f, const struct vol_req *req)
 
 static bool beside_commits(const struct file *f, const struct vol_req *req)
 {
-	return req->beside_flushes && !PLANTED(VOLUME_BUG_COPY_UNPACED) &&
+	return req->beside_flushes &&
 	       (f->io.flushing || (f->io.synced_at && f->v->now < f->io.synced_at + COMMITS_WITHIN));
 }
 
@@ -112,11 +111,8 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	                          .commits = req->data.len > SMALL_WRITE && beside_commits(f, req)};
 	nsec_t again;
 
-	if (PLANTED(SCHEDULE_BUG_BUFFER_FIFO) && v->blocks.crowded && v->blocks.crowded != f &&
-	    v->blocks.crowded->blocks.no_room)
-		return false;
 	if ((f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 && !ask.commits) || !f->blocks.kept ||
-	    req->flags & VOL_F_WRITEBACK || PLANTED(VOLUME_BUG_UNBOUNDED))
+	    req->flags & VOL_F_WRITEBACK)
 		return true;
 	for (unsigned i = 0; i < REPLICAS && f->blocks.site[i]; i++) {
 		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->blocks.kept->b->server[i]));
@@ -130,8 +126,6 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 
 bool buffer_has_room(struct file *f, const struct vol_req *req)
 {
-	if (PLANTED(VOLUME_BUG_ALL_WAIT) && f->v->blocks.unpromised)
-		return false;
 	if (!f->blocks.no_room || req == f->v->blocks.given_room)
 		f->blocks.passed = 0;
 	else if (may_pass(f, req))

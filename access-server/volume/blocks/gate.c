@@ -38,9 +38,7 @@ void groups_new_session(struct volume *v)
 static bool applies(const struct log_gate *g, const struct file *f)
 {
 	if (g->f == f)
-		return !PLANTED(VOLUME_BUG_NO_GATE);
-	if (PLANTED(VOLUME_BUG_GATE_OWN))
-		return false;
+		return true;
 	if (!group_known(f))
 		return true;
 	return f->blocks.log.group && (!g->known || g->group == f->blocks.log.group);
@@ -130,8 +128,7 @@ bool gate_of_another(const struct file *f)
 	const struct file *keeper = gate_keeper(f);
 	const struct record *oldest = f->blocks.log.held;
 
-	return (keeper && keeper != f && !PLANTED(VOLUME_BUG_TWO_LOGS)) ||
-	       (oldest && gate_state(f, oldest->ticket) == GATE_DROPPED);
+	return (keeper && keeper != f) || (oldest && gate_state(f, oldest->ticket) == GATE_DROPPED);
 }
 
 void gate_hold(struct record *r)
@@ -195,8 +192,7 @@ static void gate_new(struct file *f, uint64_t ticket, bool known)
 
 void gate_inherit(struct file *f)
 {
-	if (!PLANTED(VOLUME_BUG_HEIR_UNGATED))
-		gate_new(f, TICKET_INHERITED, false);
+	gate_new(f, TICKET_INHERITED, false);
 }
 
 void gate_inherit_loss(struct file *f)
@@ -268,7 +264,7 @@ bool gate_fails_writers(struct file *f)
 	if (warned && (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))
 		return false;
 	l->lost_group = 0;
-	return fails && !PLANTED(VOLUME_BUG_GROUP_GOES_ON);
+	return fails;
 }
 
 void gate_drop(struct file *f)
@@ -276,7 +272,7 @@ void gate_drop(struct file *f)
 	struct log_gate *g = f->blocks.log.own;
 
 	/* Without its group nobody can tell which files depend on it. */
-	if (!g || !g->known || PLANTED(VOLUME_BUG_GATE_FORGIVES)) {
+	if (!g || !g->known) {
 		gate_open(f);
 		return;
 	}

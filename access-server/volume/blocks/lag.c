@@ -125,7 +125,6 @@ static bool mark_unsynced(struct file *f, uint64_t first, uint64_t last, unsigne
 	if (mark(f, first, last, i) == 0)
 		return true;
 	return f->blocks.disk_lost && !file_list_varies(f) && f->v->env->levels.cluster >= LEVEL_ONE_COPY &&
-	       !PLANTED(VOLUME_BUG_LAST_COPY_UNCLEAN) &&
 	       stale_add_beside(&f->blocks.stale, first, last, i) == 0;
 }
 
@@ -193,7 +192,7 @@ void lag_reset(struct file *f)
 
 void lag_decode(struct file *f, struct span stale)
 {
-	if (PLANTED(VOLUME_BUG_REPAIR_AHEAD) || stale_decode(&f->blocks.stale, stale.p, stale.len) == 0)
+	if (stale_decode(&f->blocks.stale, stale.p, stale.len) == 0)
 		return;
 	vol_log(f->v, "volume.stale_map", "file=%" PRIu64 " stale map unreadable: recovering", f->ino);
 	f->blocks.unclean = true;

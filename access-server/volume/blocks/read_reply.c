@@ -20,8 +20,6 @@ bool read_reply_of(file_id_t file, const struct msg_read_reply *r, struct slice 
 	uint32_t first = r->off / PAGE_BYTES, pages = r->len / PAGE_BYTES, at = 0;
 	unsigned count = bits_count(r->present, pages);
 
-	if (PLANTED(VOLUME_BUG_SUMS_UNCHECKED))
-		return true;
 	if (r->sums.len != count * 8 || payload.len != count * PAGE_BYTES || r->present.len * 8 < pages)
 		return false;
 	for (uint32_t i = 0; i < pages; i++) {

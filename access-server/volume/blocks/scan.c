@@ -181,7 +181,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	const struct msg_list_reply *r = &m->list_reply;
 
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
-	if (r->status != STATUS_OK || (lag_unsynced(f, ss->id) && !PLANTED(VOLUME_BUG_LIST_BEHIND)))
+	if (r->status != STATUS_OK || lag_unsynced(f, ss->id))
 		return false;
 	ss->rpc = NULL;
 	rpc_cancel(rpc);

@@ -46,7 +46,7 @@ bool lag_stand_in(struct file *f, server_id_t server, bool complete)
 				any |= begin_stand_in(b, i);
 			else
 				lag_stand_down(b, i);
-			if (needs_blank(b) && !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
+			if (needs_blank(b))
 				file_report(f, OUTCOME_UNWRITABLE);
 		}
 	return any;

@@ -158,7 +158,7 @@ uint64_t file_retained(const struct file *f)
 {
 	const struct pinned *p = f->blocks.pinned;
 
-	return p && !PLANTED(VOLUME_BUG_RETAINS_FREE) ? p->retained + p->retaining : 0;
+	return p ? p->retained + p->retaining : 0;
 }
 
 void retained_count_begins(struct file *f)

@@ -62,14 +62,13 @@ static void pay(struct record *r, const struct new_record *w)
 static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data, uint64_t ticket)
 {
 	struct record *r = b->records ? b->records->prev : NULL;
-	bool open = r && (!r->sent || (PLANTED(VOLUME_BUG_MERGE_SENT) && !r->flushed));
+	bool open = r && !r->sent;
 	struct iobuf *both;
 	uint32_t total;
 
 	if (!open || r->op != WRITE_DATA || r->gate || off < r->off || off > r->off + r->len)
 		return false;
-	if (((r->logged || r->ticket != ticket) && !PLANTED(VOLUME_BUG_MERGES_LOGGED)) ||
-	    !record_intact(r, off, off + len))
+	if (r->logged || r->ticket != ticket || !record_intact(r, off, off + len))
 		return false;
 	total = MAX(r->len, off + len - r->off);
 	both = total > COALESCE_RECORD ? NULL : iobuf_new(total);
@@ -188,7 +187,7 @@ static uint64_t all_older(const struct file *f)
 		return 0;
 	if (f->blocks.kept->version.epoch != f->lease.epoch) /* from the intent log, so older than any number */
 		return 0;
-	return f->blocks.kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
+	return f->blocks.kept->n;
 }
 
 static void stamp(struct msg_write *w, const struct file *f)
@@ -444,11 +443,6 @@ static bool quorum_has(struct block *b, const struct record *r, uint8_t stale)
 {
 	const unsigned slots = slots_with(r, stale);
 
-	if (PLANTED(VOLUME_BUG_FLUSH_ALL) && !all_have(b, r, stale))
-		return false;
-	if ((slots && PLANTED(VOLUME_BUG_FLUSH_ONE)) ||
-	    (slots_count(slots) > 1 && PLANTED(VOLUME_BUG_SAME_SITE)))
-		return true;
 	return slots_contain(slots, file_counted(b->f));
 }
 
@@ -486,10 +480,9 @@ static bool can_spare(struct block *b, unsigned i, uint8_t stale)
 {
 	const unsigned have = slots_with(b->records, stale);
 
-	if (slots_contain(~(stale | 1u << i), file_counted(b->f)) || PLANTED(VOLUME_BUG_SAME_SITE))
+	if (slots_contain(~(stale | 1u << i), file_counted(b->f)))
 		return true;
-	return !slots_contain(have, file_counted(b->f)) && slots_contain(have, file_listed(b->f)) &&
-	       !PLANTED(VOLUME_BUG_REVOKED_WAITS);
+	return !slots_contain(have, file_counted(b->f)) && slots_contain(have, file_listed(b->f));
 }
 
 static uint8_t mark_laggards(struct block *b, uint8_t stale)

@@ -79,10 +79,6 @@ static void on_ahead(struct block *b, unsigned i, struct version has)
 		on_durable(b, i, has);
 		return;
 	}
-	if (PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
-		lag_note_blank(f, b->server[i]);
-		return;
-	}
 	f->blocks.unclean = true;
 	b->want_stale |= (uint8_t)(1u << i);
 	if (!(b->ahead >> i & 1))

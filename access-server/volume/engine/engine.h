@@ -7,7 +7,6 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "access-server/volume/bugs.h"
 #include "access-server/volume/engine/timer.h"
 #include "access-server/volume/volume.h"
 #include "common/base/bytes.h"

@@ -92,8 +92,6 @@ bool file_lease_good(const struct file *f, enum lease_mode mode)
 
 	if (f->lease.mode < mode || f->lease.mode == LEASE_NONE)
 		return false;
-	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
-		return true;
 	return f->lease.mode == LEASE_EXCLUSIVE ? session_valid(v->session) : session_shared_valid(v->session);
 }
 

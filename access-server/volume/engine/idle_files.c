@@ -18,8 +18,7 @@ void file_activate(struct file *f)
 
 	DL_APPEND2(v->engine.active, f, engine.active_prev, engine.active_next);
 	v->engine.active_checks += LOOKS_EACH;
-	if (f->engine.idle && revoked_all_shared_since(v, f->engine.idle_ticket) &&
-	    !PLANTED(VOLUME_BUG_DORMANT_KEPT))
+	if (f->engine.idle && revoked_all_shared_since(v, f->engine.idle_ticket))
 		file_expire(f);
 	f->engine.idle = false;
 }

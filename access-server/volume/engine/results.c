@@ -89,7 +89,7 @@ bool result_expect(struct volume *v, uint64_t request)
 
 void result_claim(struct volume *v, struct vol_req *req)
 {
-	if (!req->result && !PLANTED(VOLUME_BUG_RUNS_TWICE))
+	if (!req->result)
 		req->result = result_find(v, req->id);
 	if (req->result)
 		req->result->claimed = true;

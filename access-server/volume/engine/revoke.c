@@ -43,7 +43,7 @@ ticket_t ticket_of_reply(const struct volume *v, const struct msg *m, ticket_t t
 {
 	bool leads = m && m->src == session_leader(v->session);
 
-	return leads || PLANTED(VOLUME_BUG_ANY_LEADER) ? ticket : 0;
+	return leads ? ticket : 0;
 }
 
 /* --- revocations --- */

@@ -18,7 +18,7 @@ void vol_log(struct volume *v, const char *key, const char *fmt, ...)
 
 bool vol_session_valid(struct volume *v)
 {
-	return PLANTED(VOLUME_BUG_SERVES_LAPSED) || session_valid(v->session);
+	return session_valid(v->session);
 }
 
 bool vol_send(struct volume *v, struct msg *m)

@@ -51,9 +51,8 @@ bool attr_safe(struct file *f)
 {
 	take_flushed(f);
 	return !f->inode.size_dirty && !f->inode.times_set && file_flushed(f, f->inode.durable.firm_n) &&
-	       (((int64_t)f->inode.current.mtime <= f->inode.durable.times.mtime &&
-	         (int64_t)f->inode.current.ctime <= f->inode.durable.times.ctime) ||
-	        PLANTED(VOLUME_BUG_TIMES_BACK));
+	       (int64_t)f->inode.current.mtime <= f->inode.durable.times.mtime &&
+	       (int64_t)f->inode.current.ctime <= f->inode.durable.times.ctime;
 }
 
 static void on_flushed(struct file *f, struct slice record)
@@ -118,8 +117,7 @@ bool attr_write_with(struct file *f, bool unowed)
 bool attr_write_ahead(struct file *f)
 {
 	const bool written = f->inode.size_dirty || f->inode.times_dirty;
-	const bool ahead =
-		written && !f->inode.times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK);
+	const bool ahead = written && !f->inode.times_set && handles_write(f);
 
 	return record(f, ahead ? VOL_TIMES_AHEAD : 0, false);
 }

@@ -33,11 +33,9 @@ void file_fill_attr(struct file *f, struct msg_r_inode *out)
 
 bool file_attr_cached(struct file *f)
 {
-	if (f->names.statahead && f->inode.known && PLANTED(VOLUME_BUG_AHEAD_KEPT))
-		return true;
 	if (!f->inode.known || !f->names.meta || f->ledger.inherited || file_given_up(f))
 		return false;
-	if (!PLANTED(VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
+	if (!session_shared_valid(f->v->session))
 		return false;
 	return !file_regular(f) || file_lease_good(f, LEASE_SHARED);
 }
@@ -70,7 +68,7 @@ void attr_dirty(struct file *f, bool size)
 	f->inode.times_dirty = true;
 	/* If the catalog was told size and times under the present number, a late message must count as older
 	 * than this change. So the number grows even without a record. */
-	if (f->inode.n_reported && !PLANTED(VOLUME_BUG_TOLD_TWICE))
+	if (f->inode.n_reported)
 		writer_skip_number(f);
 	f->inode.n_reported = f->inode.reporting = false;
 	file_keep_sizes(f);

@@ -13,7 +13,7 @@ void inode_init(struct file *f, void (*on_timer)(struct volume *v, struct vol_ti
  * left out of all requests (trap S23). */
 static void see_sharing(struct file *f)
 {
-	if (f->inode.catalog.sharing && !PLANTED(VOLUME_BUG_STAMPS_UNSENT))
+	if (f->inode.catalog.sharing)
 		levels_learn(&f->v->env->levels, LEVEL_SNAPSHOTS);
 }
 

@@ -12,7 +12,7 @@ bool report_suffices(const struct file *f)
  * catalog keeps what it has, and the recovery decides. */
 static bool sizes_dropped(const struct file *f)
 {
-	return f->blocks.unclean && f->inode.trim_n == TRIM_DROPPED && !PLANTED(VOLUME_BUG_DROPPED_SIZE);
+	return f->blocks.unclean && f->inode.trim_n == TRIM_DROPPED;
 }
 
 void report_fill(const struct file *f, enum report what, struct msg_op_release *m)

@@ -82,8 +82,7 @@ bool changes_try(struct file *f, struct vol_req *req)
 	req->out = (struct slice){iobuf_new_reserve(IOCTL_RANGES_MAX * sizeof(*a.range)), 0, 0};
 	a.range = (struct ioctl_range *)(void *)req->out.buf->data;
 	if (all)
-		gather(&a, all, b.layer[1].limit,
-		       since.origin && !PLANTED(VOLUME_BUG_LIMITS_EQUAL) ? MIN(since.limit, a.size) : 0);
+		gather(&a, all, b.layer[1].limit, since.origin ? MIN(since.limit, a.size) : 0);
 	req->out.len = a.n * (uint32_t)sizeof(*a.range);
 	req->seek_off = a.pos;
 	vol_complete(f->v, req, 0);

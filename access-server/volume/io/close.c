@@ -17,7 +17,6 @@ static bool hands_over(const struct file *f, const struct handle *h)
 		if (other != h && !other->read_only)
 			return false;
 		reopened |= other->id > h->id && f->v->now < other->opened_at + REOPENED_WITHIN;
-		reopened |= other != h && PLANTED(VOLUME_BUG_ANY_READER);
 	}
 	return reopened;
 }

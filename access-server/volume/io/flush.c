@@ -12,7 +12,7 @@ static bool durable(const struct file *f, struct vol_req *req)
 	const bool local = local_confirms(f) && !(req->flags & VOL_F_NOT_LOCAL);
 
 	return (local ? file_confirmed(f, rs(req)->n) : file_flushed(f, rs(req)->n)) && !f->names.in_doubt &&
-	       (deleg_in_catalog(f->v, f->ino) || PLANTED(VOLUME_BUG_UNENTERED));
+	       deleg_in_catalog(f->v, f->ino);
 }
 
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n)

@@ -74,12 +74,10 @@ static bool versions_decode(const struct file *f, const struct msg *m, struct as
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const unsigned n = m->payload.len / PEER_VERSION_BYTES;
-	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->io.leaseless->newest.at.seq;
-	const uint64_t size = bug ? f->io.leaseless->newest.size : r->size;
 
 	if (r->what != PEER_VERSIONS || n > VERSIONS_BLOCKS)
 		return false;
-	*out = (struct versions){.at = at, .epoch = r->epoch, .size = size, .pages = r->pages,
+	*out = (struct versions){.at = at, .epoch = r->epoch, .size = r->size, .pages = r->pages,
 	                         .mtime = r->mtime, .ctime = r->ctime, .cut = r->pos,
 	                         .first = r->off / file_block_bytes(f), .blocks = n};
 	for (unsigned i = 0; i < n; i++) {
@@ -115,10 +113,9 @@ static bool newest_serves(struct file *f, const struct vol_req *req)
 {
 	const struct versions *n = &f->io.leaseless->newest;
 	const uint64_t begun = req->since_seq ? req->since_seq : req->seq;
-	const uint64_t since = PLANTED(LEASELESS_BUG_EARLY) ? 1 : begun;
 	const uint64_t bytes = file_block_bytes(f), end = read_end(req, n->size);
 
-	return n->at.seq >= since && undisturbed(f, n->at, f->io.leaseless->grant) &&
+	return n->at.seq >= begun && undisturbed(f, n->at, f->io.leaseless->grant) &&
 	       (end == req->off || (req->off / bytes >= n->first && (end - 1) / bytes < n->first + n->blocks));
 }
 

@@ -166,17 +166,7 @@ static void replicas_quiet(struct leaseless_piece *p)
 
 static bool is_named(const struct leaseless_piece *p, unsigned replica, const struct msg_read_reply *r)
 {
-	struct version has = r->version;
-
-	if (!p->block.named)
-		return false;
-	if (PLANTED(LEASELESS_BUG_EPOCH))
-		has.epoch = p->block.version.epoch;
-	if (p->block.stale >> replica & 1)
-		return PLANTED(LEASELESS_BUG_STALE);
-	if (version_cmp(has, p->block.version) < 0)
-		return PLANTED(LEASELESS_BUG_OLDER);
-	return version_eq(has, p->block.version) || PLANTED(LEASELESS_BUG_NEWER);
+	return p->block.named && !(p->block.stale >> replica & 1) && version_eq(r->version, p->block.version);
 }
 
 static void take_pages(struct leaseless_piece *p, const struct msg *m, bool named)
@@ -208,8 +198,6 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	if (r->status == STATUS_OK && r->off == q->off && r->len == q->len &&
 	    read_reply_good(f, r, m->payload)) {
 		take_pages(p, m, is_named(p, rpc->tag, r));
-	} else if (r->status == STATUS_UNKNOWN && PLANTED(LEASELESS_BUG_BLANK)) {
-		take_pages(p, m, true);
 	} else {
 		p->rpc[rpc->tag] = NULL;
 		rpc_cancel(rpc);
@@ -275,7 +263,7 @@ static void piece_start(struct leaseless_piece *p, const struct versions *versio
 		one_less(p->op);
 		return;
 	}
-	p->asked = (PLANTED(LEASELESS_BUG_STALE) ? 0 : p->block.stale) | slots_in_site(f->blocks.site, 0);
+	p->asked = p->block.stale | slots_in_site(f->blocks.site, 0);
 	if (!file_place(f, p->no, p->server))
 		p->asked = (1u << REPLICAS) - 1; /* the map is still being fetched */
 	p->timer.fire = on_silence;

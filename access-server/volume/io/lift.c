@@ -17,7 +17,7 @@ static bool edge_ready(struct file *f, struct vol_req *req, uint64_t edge, bool 
 	int room = 1;
 
 	if (edge % PAGE_BYTES == 0 || ALIGN_DOWN(edge, PAGE_BYTES) >= clone_limit(f) ||
-	    block_owns(block_find(f, no), page) || PLANTED(VOLUME_BUG_PART_OF_PAGE))
+	    block_owns(block_find(f, no), page))
 		return true;
 	if (*taken || !(b = block_known(f, no)))
 		return false;

@@ -260,8 +260,7 @@ static bool note_own(struct read_piece *p, const struct msg_read_reply *r)
 	struct file *f = p->op->f;
 	const uint32_t first = p->from / PAGE_BYTES, pages = (p->to - p->from) / PAGE_BYTES;
 	uint64_t *stamp = r ? mem_new_array(pages, sizeof(*stamp)) : NULL;
-	const bool good =
-		!r || stamps_decode(r->stamps, pages, stamp) == 0 || PLANTED(VOLUME_BUG_STAMPS_UNSENT);
+	const bool good = !r || stamps_decode(r->stamps, pages, stamp) == 0;
 	struct block *b = block_find(f, p->no);
 
 	for (uint32_t i = 0; good && i < pages; i++) {
@@ -453,8 +452,6 @@ static nsec_t hedge_after(struct volume *v, server_id_t s)
 {
 	nsec_t latency = peer_get(v, s)->latency;
 
-	if (PLANTED(VOLUME_BUG_NO_HEDGE))
-		return 10 * NSEC_SEC;
 	return latency ? MAX(2 * latency, HEDGE_MIN) : MAX(2 * peer_rtt(v, s), HEDGE_UNKNOWN);
 }
 

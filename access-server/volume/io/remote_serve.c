@@ -82,9 +82,7 @@ static void leave_out_data(struct holder_ask *a)
 static uint64_t newest_read(const struct file *f, const struct holder_ask *a)
 {
 	const uint64_t from = a->off / file_block_bytes(f), to = (a->off + a->bytes - 1) / file_block_bytes(f);
-	const bool bug = (PLANTED(VOLUME_BUG_ALONG_UNSYNCED) && a->along) ||
-	                 (PLANTED(LEASELESS_BUG_COMPARED) && a->what == PEER_COMPARE);
-	const struct record *r = f->blocks.unflushed && !bug ? f->blocks.unflushed->uprev : NULL;
+	const struct record *r = f->blocks.unflushed ? f->blocks.unflushed->uprev : NULL;
 
 	for (unsigned n = 0; r && n < RECORDS_SEEN && (r->b->no < from || r->b->no > to); n++)
 		r = r == f->blocks.unflushed ? NULL : r->uprev;
@@ -99,7 +97,7 @@ static bool seeks(const struct holder_ask *a)
 /* The record up to which everything has to be flushed before the answer leaves. */
 static uint64_t told_up_to(struct file *f, const struct holder_ask *a)
 {
-	if (!attr_safe(f) || (seeks(a) && !PLANTED(LEASELESS_BUG_HOLE)))
+	if (!attr_safe(f) || seeks(a))
 		return f->blocks.n;
 	return a->bytes > 0 ? newest_read(f, a) : 0;
 }
@@ -142,9 +140,7 @@ void holder_attr_progress(struct file *f)
 	for (unsigned i = 0; i < f->io.asks_n && f->lease.mode == LEASE_EXCLUSIVE; i++) {
 		struct holder_ask *a = &f->io.asks[i];
 
-		if (ask_taken(f, a) &&
-		    (file_flushed(f, a->n) || PLANTED(VOLUME_BUG_TOLD_UNSYNCED) ||
-		     (PLANTED(VOLUME_BUG_TOLD_CONFIRMED) && file_confirmed(f, a->n))))
+		if (ask_taken(f, a) && file_flushed(f, a->n))
 			holder_reply(f, a);
 		else
 			f->io.asks[left++] = *a;
@@ -305,8 +301,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	/* Not known yet, or on its way back after a recovery that failed; the leader asks again. */
 	bool unsure = f && (f->ledger.inherited || f->lease.phase == PHASE_ASK ||
 	                    f->lease.phase == PHASE_RECOVER || f->lease.phase == PHASE_RECLAIM ||
-	                    file_given_up(f) ||
-	                    (f->lease.unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
+	                    file_given_up(f) || f->lease.unserved);
 
 	if (f)
 		file_want(f);

@@ -19,13 +19,7 @@ static bool newest_flushed(struct file *f, uint64_t no, struct version *out)
 	if (!block_known(f, no))
 		return false;
 	*out = block_find(f, no)->version;
-	if (!last || last->flushed)
-		return true;
-	if (last->gate && PLANTED(LEASELESS_BUG_CUT)) {
-		*out = last->before;
-		return true;
-	}
-	return PLANTED(LEASELESS_BUG_UNFLUSHED);
+	return !last || last->flushed;
 }
 
 void holder_versions(struct file *f, struct holder_ask *a)
@@ -34,7 +28,7 @@ void holder_versions(struct file *f, struct holder_ask *a)
 	               end = DIV_UP(f->inode.current.size, file_block_bytes(f));
 	const uint32_t n = (uint32_t)MIN(end - MIN(first, end), (uint64_t)VERSIONS_BLOCKS);
 
-	a->pos = PLANTED(LEASELESS_BUG_CUT) ? UINT64_MAX : f->inode.trim_from;
+	a->pos = f->inode.trim_from;
 	if (n == 0)
 		return;
 	a->data = (struct slice){iobuf_new_reserve(n * PEER_VERSION_BYTES), 0, n * PEER_VERSION_BYTES};

@@ -111,7 +111,7 @@ static bool counts_as_data(const struct scan_op *op, uint64_t pos, bool present,
 	uint64_t end;
 
 	if (op->req->op == VOL_WRITE)
-		return present && (stamp > op->f->blocks.pinned->keep || PLANTED(VOLUME_BUG_RETAINS_FREE));
+		return present && stamp > op->f->blocks.pinned->keep;
 	return present || (stamp == 0 && base_run(&op->base, pos, &end));
 }
 
@@ -286,7 +286,7 @@ static bool base_from(struct file *f, uint64_t pos, struct extents *out)
 	uint64_t limit;
 
 	*out = no_base;
-	if (!file_has_base(f) || PLANTED(VOLUME_BUG_SEEKS_OWN))
+	if (!file_has_base(f))
 		return true;
 	if (!view_limit(f, &limit))
 		return false;

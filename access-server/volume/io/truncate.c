@@ -12,7 +12,7 @@ static void zero_part(struct file *f, const struct scan_entry *e, uint64_t off, 
 	uint64_t bytes = file_block_bytes(f), start = e->no * bytes;
 	uint64_t from = MAX(off, start), to = MIN(end, start + bytes);
 	struct block *b = scan_block(f, e);
-	const bool inherits = from < clone_limit(f) && !PLANTED(VOLUME_BUG_PUNCH_SKIPS);
+	const bool inherits = from < clone_limit(f);
 	const struct new_record zeros = {
 	        .op = WRITE_ZERO, .off = (uint32_t)(from - start), .len = (uint32_t)(to - from), .gate = gate};
 
@@ -32,7 +32,7 @@ static void cut(struct scan_op *op)
 	struct vol_req *req = op->req;
 	struct scan *s = op->scan;
 	uint64_t size = req->op == VOL_OPEN ? 0 : req->size, bytes = file_block_bytes(f);
-	const bool hides = size < clone_limit(f) && !PLANTED(VOLUME_BUG_LIMIT_STAYS);
+	const bool hides = size < clone_limit(f);
 
 	if (f->inode.trim_from != UINT64_MAX || f->blocks.gate || !block_known(f, BLOCK_ATTR) ||
 	    size >= f->inode.current.size) {
@@ -45,7 +45,7 @@ static void cut(struct scan_op *op)
 	attr_touch(f);
 	if (hides)
 		clone_lower(f, size);
-	if ((s->n > 0 || hides) && !PLANTED(VOLUME_BUG_NO_TRIM)) {
+	if (s->n > 0 || hides) {
 		trim_begin(f);
 		for (unsigned i = 0; i < s->n; i++)
 			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->blocks.gate);
@@ -124,7 +124,7 @@ static uint64_t range_start(const struct vol_req *req)
 static void zero_range(struct file *f, const struct scan *s, uint64_t off, uint64_t end)
 {
 	const uint64_t bytes = file_block_bytes(f);
-	const uint64_t below = PLANTED(VOLUME_BUG_PUNCH_SKIPS) ? 0 : MIN(end, clone_limit(f));
+	const uint64_t below = MIN(end, clone_limit(f));
 	const struct scan_entry *e = s->entry;
 
 	for (uint64_t no = off / bytes; off < below && no * bytes < below; no++) {

@@ -68,7 +68,7 @@ static uint64_t pages_added(struct file *f, uint64_t off, uint64_t end)
 	for (uint64_t no = off / bytes; no * bytes < end; no++) {
 		const struct piece p = piece_of(f, no, off, end);
 
-		if (f->blocks.pinned && f->blocks.pinned->keep && !PLANTED(VOLUME_BUG_RETAINS_FREE)) {
+		if (f->blocks.pinned && f->blocks.pinned->keep) {
 			pages += block_cost(p.off, p.len) / PAGE_BYTES; /* new or retained (trap S24) */
 			continue;
 		}
@@ -82,8 +82,7 @@ static bool may_overwrite(const struct file *f, const struct vol_req *req, uint6
 {
 	const uint64_t size = f->inode.current.size;
 
-	return off == req->off && off < size && end <= ALIGN_UP(size, PAGE_BYTES) && !f->recovery.partial &&
-	       !PLANTED(VOLUME_BUG_NO_OVERWRITE);
+	return off == req->off && off < size && end <= ALIGN_UP(size, PAGE_BYTES) && !f->recovery.partial;
 }
 
 /* True: the quota has room for the write, or it needs none (trap J4). Otherwise *taken is as op_try() says.
@@ -190,7 +189,6 @@ static void write_now(struct file *f, struct vol_req *req, struct slice data, ui
 	req->out_len = data.len;
 	entry_new(f, req, (struct row_entry){.kind = ENTRY_WRITE, .off = off, .len = data.len, .owed = !unowed},
 	          data);
-	CHECK(!PLANTED(VOLUME_POISON) || data.len != 6 || memcmp(slice_data(data), "poison", 6) != 0);
 	write_pieces(f, data, off, end, unowed);
 	iobuf_put(data.buf);
 	attr_touch(f);
@@ -223,7 +221,7 @@ static void shorten(struct vol_req *req, uint64_t len)
 bool write_try(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
-	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
+	bool append = req->flags & VOL_F_APPEND;
 	uint64_t off = append ? f->inode.current.size : req->off, end;
 	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, taken;
 	struct slice data;

@@ -42,8 +42,7 @@ void ahead_reopened(struct file *f)
 
 static bool may_write(const struct file *f)
 {
-	return f->inode.known && file_regular(f) && !f->ledger.inherited &&
-	       (handles_write(f) || PLANTED(VOLUME_BUG_ANY_LOCK_WRITES));
+	return f->inode.known && file_regular(f) && !f->ledger.inherited && handles_write(f);
 }
 
 void ahead_will_write(struct file *f)

@@ -18,7 +18,7 @@ struct lease_call {
 	ticket_t ticket;
 };
 
-void lease_call_abandon(struct file *f)
+static void lease_call_abandon(struct file *f)
 {
 	if (f->lease.call)
 		f->lease.call->f = NULL;
@@ -131,16 +131,14 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	f->lease.epoch = r->epoch;
 	if (f->lease.epoch > f->lease.above)
 		f->lease.above = 0;
-	if (r->granted == LEASE_EXCLUSIVE && names_may_be_ours(f->v, f->ino) &&
-	    !PLANTED(VOLUME_BUG_LATE_CREATE)) {
+	if (r->granted == LEASE_EXCLUSIVE && names_may_be_ours(f->v, f->ino)) {
 		/* This may be the lease in the answer to a create, and be released before that arrives. */
 		(void)revoke_mark(f->v);
 		revoke_unknown_lease(f->v);
 	}
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
-	f->lease.recovery_untold = r->recover && (file_project(f->ino) || f->blocks.pinned) &&
-	                           !PLANTED(VOLUME_BUG_HEIR_SILENT);
+	f->lease.recovery_untold = r->recover && (file_project(f->ino) || f->blocks.pinned);
 	uses_granted(f, (enum lease_mode)r->granted, r->watched);
 }
 
@@ -148,8 +146,7 @@ static void begin_recovery(struct file *f, const struct msg_r_lease *r)
 {
 	lag_set_unclean(f, true);
 	recovery_ordered(f, r);
-	if (f->blocks.log.own && r->log && (!r->home || r->recover == RECOVER_ACCEPT) &&
-	    !PLANTED(VOLUME_BUG_HEIR_GOES_ON))
+	if (f->blocks.log.own && r->log && (!r->home || r->recover == RECOVER_ACCEPT))
 		resume_taken_over(f);
 	lease_move(f, PHASE_RECOVER, LEASE_NONE);
 	f->lease.asked = r->granted;
@@ -196,8 +193,7 @@ static void ask_failed(struct file *f, const struct msg *m)
 /* True if shared leases have expired at any time since the question was sent. */
 static bool shared_lapsed(const struct volume *v, ticket_t ticket)
 {
-	return revoked_all_shared_since(v, ticket) ||
-	       !(session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED));
+	return revoked_all_shared_since(v, ticket) || !session_shared_valid(v->session);
 }
 
 /* True if this grant was recalled before it arrived, or if shared leases have expired, so that the leader may
@@ -207,15 +203,13 @@ static bool shared_is_void(const struct file *f, uint64_t grant, ticket_t ticket
 {
 	const struct volume *v = f->v;
 
-	if (PLANTED(VOLUME_BUG_OLD_RECALLS) && revoked_since(f->v, f->ino, ticket))
-		return true;
 	return revoked_grant(f, grant) || shared_lapsed(v, ticket);
 }
 
 /* True if a replaced leader granted it: see ticket_of_reply(). */
 static bool by_replaced(const struct volume *v, uint64_t grant)
 {
-	return grant >> 32 < session_term(v->session) && !PLANTED(VOLUME_BUG_ANY_LEADER);
+	return grant >> 32 < session_term(v->session);
 }
 
 static void on_lease(struct session_call *c, const struct msg *m)
@@ -290,7 +284,7 @@ void lease_ask(struct file *f, enum lease_mode mode)
 		return;
 	if (f->ledger.inherited) { /* without `above` the holder gets its old epoch, and no recovery */
 		mode = LEASE_EXCLUSIVE;
-		f->lease.above = MAX(f->lease.above, f->lease.epoch + !PLANTED(VOLUME_BUG_OLD_EPOCH));
+		f->lease.above = MAX(f->lease.above, f->lease.epoch + 1);
 	}
 	if (f->lease.again)
 		mode = LEASE_EXCLUSIVE; /* blocks that were decided in this epoch must not be decided again */
@@ -374,7 +368,7 @@ void lease_drop_shared(struct file *f)
 		return;
 	/* This ends a recall of the lease. The invalidation may wait for a page that a read keeps locked, and
 	 * that read now waits for another lease, which could not be asked for while the recall went on. */
-	if (f->lease.phase == PHASE_INVAL && !PLANTED(VOLUME_BUG_RECALL_KEPT)) {
+	if (f->lease.phase == PHASE_INVAL) {
 		lease_set_phase(f, PHASE_IDLE);
 		f->lease.recalled = false;
 	}
@@ -449,7 +443,7 @@ void lease_rewind(struct file *f)
 
 void lease_none(struct file *f)
 {
-	bool reclaiming = f->lease.phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_QUEUE_KEPT);
+	bool reclaiming = f->lease.phase == PHASE_RECLAIM;
 
 	lease_set_phase(f, PHASE_IDLE);
 	lease_drop(f);

@@ -6,11 +6,10 @@
 static void give_up_writing(struct file *f)
 {
 	lag_set_unclean(f, true);
-	if (!PLANTED(VOLUME_BUG_GIVEN_UP_READS_ON))
-		reads_abort(f); /* their answers would be completed from the records */
+	reads_abort(f); /* their answers would be completed from the records */
 	scans_abort(f);
 	file_fail(f);
-	f->lease.given_up = !PLANTED(VOLUME_BUG_GIVEN_UP_SERVES);
+	f->lease.given_up = true;
 	lease_release(f, LEASE_NONE);
 }
 

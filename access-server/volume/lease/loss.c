@@ -29,16 +29,14 @@ void file_fail(struct file *f)
 		file_inherited_no_more(f);
 	holder_attr_refuse(f); /* what they wait for is not going to be durable */
 	writer_drop(f);
-	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH)) {
-		file_count_loss(f);
-		if (held && uses_known(v))
-			handles_fail_syncs(f);
-		DL_FOREACH(f->engine.handles, h)
-			if (!h->read_only || (uses_known(v) ? locks_held_through(f, h->id) : held))
-				handle_lose(h);
-		if (dropped && !f->engine.handles && !f->repair.background)
-			file_keep_error(f);
-	}
+	file_count_loss(f);
+	if (held && uses_known(v))
+		handles_fail_syncs(f);
+	DL_FOREACH(f->engine.handles, h)
+		if (!h->read_only || (uses_known(v) ? locks_held_through(f, h->id) : held))
+			handle_lose(h);
+	if (dropped && !f->engine.handles && !f->repair.background)
+		file_keep_error(f);
 	flush_fail(f);
 	file_waiting_fail(f);
 }

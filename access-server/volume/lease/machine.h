@@ -14,7 +14,6 @@ void lease_ask(struct file *f, enum lease_mode mode);
 void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m));
 struct file *lease_call_end(struct session_call *c, ticket_t *ticket);
 void lease_call_cancel(struct file *f);
-void lease_call_abandon(struct file *f);
 void lease_granted(struct file *f, enum lease_mode mode);
 void lease_again(struct file *f); /* asks for the next epoch, to recover the file once more */
 void lease_none(struct file *f);  /* drops everything that depended on the lease */

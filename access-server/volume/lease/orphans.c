@@ -60,7 +60,6 @@ static void answer_orphans(struct volume *v, uint64_t id, const uint8_t *inos, u
 void orphan_check_arrived(struct volume *v, const struct msg *m)
 {
 	struct span in = m->orphan_check.inos;
-	bool denies = PLANTED(VOLUME_BUG_NAMELESS_DENIED);
 	uint32_t len = 0;
 	uint8_t *out;
 
@@ -72,7 +71,7 @@ void orphan_check_arrived(struct volume *v, const struct msg *m)
 		uint64_t ino = get_u64le(in.p + i);
 		struct file *f = fronts_find(v, ino);
 
-		if (f ? !file_give_up_orphan(f) : !denies && names_may_be_ours(v, ino)) {
+		if (f ? !file_give_up_orphan(f) : names_may_be_ours(v, ino)) {
 			if (f)
 				f->lease.orphan_of = m->orphan_check.session;
 			continue;

@@ -34,7 +34,7 @@ static bool is_legal(enum file_phase from, enum file_phase to, enum lease_mode m
 void lease_move(struct file *f, enum file_phase phase, enum lease_mode mode)
 {
 	TRACE("volume.lease file epoch phase mode", f->ino, f->lease.epoch, phase, mode);
-	CHECK(is_legal(f->lease.phase, phase, mode) || PLANTED(VOLUME_BUG_RECALL_KEPT));
+	CHECK(is_legal(f->lease.phase, phase, mode));
 	f->lease.phase = phase;
 	f->lease.mode = mode;
 	file_keep(f);

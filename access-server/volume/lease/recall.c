@@ -77,7 +77,7 @@ static void inval_held(struct file *f)
 	bool held = ((f->recovery.partial || file_given_up(f)) && f->engine.waiting) || space_waits(f) ||
 	            needs_repair || reads_since(f, f->v->now - INVAL_HELD_FOR);
 
-	if (held && !PLANTED(VOLUME_BUG_PAGES_HELD))
+	if (held)
 		drain_start(f);
 	else
 		timer_set(f->v, &f->lease.timer, f->v->now + HELD_LOOK);
@@ -342,7 +342,7 @@ static void recall_data(struct file *f, bool held, unsigned to, uint64_t id)
 void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id)
 {
 	struct file *f = file_find(v, ino);
-	bool held = what & RECALL_HELD && !PLANTED(VOLUME_BUG_UNKNOWN_KEPT);
+	bool held = what & RECALL_HELD;
 
 	if (what & RECALL_DIR) {
 		deleg_recalled(v, ino);

@@ -57,8 +57,7 @@ static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 	lease_log_loss(f, why, by);
 	file_count_loss(f);
 	DL_FOREACH(f->engine.handles, h)
-		if ((!h->read_only || (lockers && locks_held_through(f, h->id))) &&
-		    !PLANTED(VOLUME_BUG_RETRY_FLUSH))
+		if (!h->read_only || (lockers && locks_held_through(f, h->id)))
 			handle_lose(h);
 	file_waiting_fail(f);
 	if (lockers)
@@ -71,8 +70,7 @@ static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 static void lose_buffer(struct file *f, const char *why, server_id_t by)
 {
 	flush_fail(f);
-	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH))
-		handles_fail_syncs(f);
+	handles_fail_syncs(f);
 	if (!f->engine.handles && !f->repair.background)
 		file_keep_error(f);
 	lose(f, false, why, by);
@@ -81,7 +79,7 @@ static void lose_buffer(struct file *f, const char *why, server_id_t by)
 /* The epoch is over. The next lease has what a recovery found. */
 static void end_epoch(struct file *f, const char *why, server_id_t by)
 {
-	if (owes(f) && !PLANTED(VOLUME_BUG_OWED_DROPPED))
+	if (owes(f))
 		lose_buffer(f, why, by);
 	flush_repeat(f);
 	holder_attr_refuse(f);
@@ -95,8 +93,7 @@ static void end_epoch(struct file *f, const char *why, server_id_t by)
 
 static void ask_for_rest(struct file *f)
 {
-	if (f->lease.phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_RETRY_FLUSH) &&
-	    (locks_held(f) || handles_write(f))) {
+	if (f->lease.phase == PHASE_RECLAIM && (locks_held(f) || handles_write(f))) {
 		lease_reclaim(f);
 		return;
 	}
@@ -215,7 +212,7 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	    f->lease.recovery_untold)
 		resync_schedule(f, NSEC_SEC);
 	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.unclean &&
-	    (!f->recovery.partial || (f->lease.given_up && !PLANTED(VOLUME_BUG_GIVEN_UP_STAYS))))
+	    (!f->recovery.partial || f->lease.given_up))
 		lease_release(f, LEASE_NONE); /* it was given up, and that release has ended with the session */
 	locks_reclaimed(f);
 	file_wake(f);
@@ -260,12 +257,8 @@ static void file_session_ended(struct file *f, session_id_t old)
 		if (!ask)
 			file_wake(f);
 	}
-	if (f->ledger.inherited && PLANTED(VOLUME_BUG_REPLAYS_TAKEN))
-		return;
 	if (!has_epoch(f) && !ask && f->lease.phase != PHASE_RECLAIM)
 		return; /* a question that is under way ends by itself */
-	if (PLANTED(VOLUME_BUG_LATE_RELEASE))
-		lease_call_abandon(f);
 	lease_call_cancel(f); /* a release that arrives after the reclaim would give back what was reclaimed */
 	if (f->lease.phase != PHASE_RECLAIM) {
 		f->lease.reclaim_session = old;

@@ -40,8 +40,7 @@ void lease_released(struct file *f, enum status status, ticket_t ticket)
 		lease_move(f, PHASE_IDLE, LEASE_SHARED);
 	}
 	stale_fini(&stale);
-	if (!PLANTED(VOLUME_BUG_OVERTAKEN))
-		revoke_changed(f); /* answers that are on their way may have the size from before (trap A14) */
+	revoke_changed(f); /* answers that are on their way may have the size from before (trap A14) */
 	if (f->repair.background)
 		background_ended(f);
 	file_wake(f);
@@ -130,8 +129,6 @@ void release_step(struct file *f)
 		return; /* the catalog is being told size and times; this is called again afterwards */
 	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty) && !attr_write(f))
 		return; /* the version of its block is not known yet */
-	if (PLANTED(VOLUME_BUG_NO_THIRD) && !f->blocks.unflushed)
-		writer_drop(f);
 	file_hurry(f);
 	if (local_release_waits(f) || f->blocks.records ||
 	    (f->inode.trim_from != UINT64_MAX && !f->recovery.partial && f->inode.trim_n != TRIM_DROPPED))

@@ -166,7 +166,7 @@ void releases_peer_down(struct volume *v, server_id_t peer)
 {
 	const struct peer *p = peer_get(v, peer);
 
-	if (p->connected && p->acked.journal && !PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
+	if (p->connected && p->acked.journal)
 		next_message(v, GATHER)->shows = true;
 }
 

@@ -62,8 +62,7 @@ void resume_released(struct file *f, uint64_t epoch, enum status status)
  * has. */
 void resume_granted(struct file *f)
 {
-	if (!f->ledger.inherited && f->lease.phase == PHASE_IDLE && f->lease.mode != LEASE_EXCLUSIVE &&
-	    !PLANTED(VOLUME_BUG_GRANT_FORGOTTEN)) {
+	if (!f->ledger.inherited && f->lease.phase == PHASE_IDLE && f->lease.mode != LEASE_EXCLUSIVE) {
 		revoke_unknown_lease(f->v);
 		lease_ask(f, LEASE_SHARED);
 	}

@@ -40,8 +40,7 @@ void stale_report_clean(struct file *f)
 	m.op_release.to = LEASE_EXCLUSIVE;
 	report_fill(f, REPORT_UNCHANGED, &m.op_release); /* the current size may not be durable yet */
 	/* What was repaired is good only as long as no disk forgets it. */
-	if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
-		m.op_release.shown = servers_shown(f);
+	m.op_release.shown = servers_shown(f);
 	lease_call(f, &m, on_told);
 	mem_free((void *)(uintptr_t)m.op_release.shown.p);
 }

@@ -24,7 +24,7 @@ static bool give_up(struct volume *v, uint64_t ino)
 	/* The kernel keeps an ACL until it is told, or until it checks a name that it knows. */
 	if (f && f->engine.acl_cached)
 		fronts_invalidate(v, ino, VOL_ATTRIBUTES_ONLY, 0);
-	if (f && !PLANTED(VOLUME_BUG_SPARED_KEPT))
+	if (f)
 		file_expire(f);
 	if (n)
 		node_drop(v, n);

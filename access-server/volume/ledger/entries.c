@@ -96,7 +96,7 @@ void entry_applied(struct file *f)
 	f->ledger.unapplied = e->next;
 	if (!f->ledger.unsized)
 		f->ledger.unsized = e;
-	if (!f->inode.size_dirty || PLANTED(VOLUME_BUG_LEAVES_EARLY)) {
+	if (!f->inode.size_dirty) {
 		entries_sized(f);
 		return;
 	}
@@ -143,8 +143,7 @@ static void entry_free(struct file *f, struct entry *e)
 
 static bool is_durable(const struct file *f, const struct entry *e)
 {
-	return e && e->n != NOT_KNOWN &&
-	       (PLANTED(VOLUME_BUG_ENTRIES_STAY) ? file_flushed(f, e->n) : file_confirmed(f, e->n));
+	return e && e->n != NOT_KNOWN && file_confirmed(f, e->n);
 }
 
 void entries_leave(struct file *f)
@@ -153,14 +152,6 @@ void entries_leave(struct file *f)
 		file_keep_sizes(f);
 	while (is_durable(f, f->ledger.entries))
 		entry_free(f, f->ledger.entries);
-	if (PLANTED(VOLUME_BUG_LEAVES_UNORDERED) && f->ledger.entries && !f->ledger.unsized &&
-	    !f->ledger.unapplied) {
-		struct entry *last = f->ledger.entries->prev;
-		const struct block *b = block_find(f, last->row->off / file_block_bytes(f));
-
-		if (b && (!b->records || b->records->prev->flushed))
-			entry_free(f, last);
-	}
 }
 
 void entries_drop(struct file *f, bool lost)

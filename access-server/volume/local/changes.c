@@ -48,8 +48,7 @@ bool local_holds_back(struct volume *v, struct vol_req *req)
 {
 	struct req_state *s = rs(req);
 
-	if (!v->blocks.gates.all || s->flags & REQ_GATED || !changes_catalog(req) ||
-	    PLANTED(VOLUME_BUG_NAMES_UNGATED))
+	if (!v->blocks.gates.all || s->flags & REQ_GATED || !changes_catalog(req))
 		return false;
 	s->flags |= REQ_GATED;
 	s->n = req->flags & VOL_F_RESUBMITTED ? TICKET_INHERITED : v->blocks.gates.ticket;
@@ -64,7 +63,7 @@ bool local_holds_back(struct volume *v, struct vol_req *req)
 void local_keep_loss(struct volume *v)
 {
 	for (struct vol_req *req = v->local.waiting; req; req = rs(req)->next)
-		if (state_of_change(v, req) >= GATE_DOUBTED && !PLANTED(VOLUME_BUG_LOSS_UNKEPT))
+		if (state_of_change(v, req) >= GATE_DOUBTED)
 			result_note(v, req, -EIO);
 }
 

@@ -135,7 +135,7 @@ void local_recovered(struct file *f)
 		gate_open(f); /* the log is closed on a quorum */
 	if (!f->recovery.log)
 		return;
-	f->local.phase = f->recovery.partial && !PLANTED(VOLUME_BUG_LOG_FREED_PARTLY) ? LOG_KEPT : LOG_DRAINING;
+	f->local.phase = f->recovery.partial ? LOG_KEPT : LOG_DRAINING;
 	f->local.newest = f->blocks.n;
 }
 
@@ -187,7 +187,7 @@ static void begin(struct file *f)
 	l->obstacle = (uint8_t)home_obstacle(f, home);
 	if (l->obstacle != LOCAL_NONE)
 		return;
-	l->phase = PLANTED(VOLUME_BUG_LOGS_UNLISTED) ? LOG_ON : LOG_ASKED;
+	l->phase = LOG_ASKED;
 	l->group = f->blocks.log.group;
 	l->home = home;
 	(void)block_known(f, BLOCK_LOG);
@@ -196,8 +196,7 @@ static void begin(struct file *f)
 
 static bool is_over(struct file *f)
 {
-	const enum local_obstacle home =
-		PLANTED(VOLUME_BUG_DEAD_HOME) ? LOCAL_NONE : home_obstacle(f, f->local.home);
+	const enum local_obstacle home = home_obstacle(f, f->local.home);
 
 	if (home != LOCAL_NONE)
 		f->local.obstacle = (uint8_t)home;
@@ -220,7 +219,7 @@ static void drain(struct file *f)
 {
 	const struct new_record zeros = {
 		.op = WRITE_ZERO, .len = (uint32_t)file_block_bytes(f), .unowed = true};
-	const bool drained = file_flushed(f, f->local.newest) || PLANTED(VOLUME_BUG_LOG_FREED_EARLY);
+	const bool drained = file_flushed(f, f->local.newest);
 	struct block *b = drained ? block_known(f, BLOCK_LOG) : NULL;
 
 	if (!b || f->lease.phase == PHASE_RECLAIM)

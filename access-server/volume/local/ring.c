@@ -68,15 +68,14 @@ void local_confirm(struct file *f)
 		meter_add(&l->flushed, s->bytes, lag(f) / 4, f->v->now);
 	}
 	for (; (s = l->unconfirmed) && l->on_quorum; l->unconfirmed = s->next) {
-		const bool too_far = local_behind(f) > lag(f) && !PLANTED(VOLUME_BUG_NO_LAG);
+		const bool too_far = local_behind(f) > lag(f);
 
 		if (s->n > f->blocks.log.flushed && (!home_has(f, s->n) || too_far))
 			break;
 		s->confirmed_at = f->v->now;
 		gate_confirm(f, s->n);
 	}
-	while ((s = l->ring) &&
-	       (file_flushed(f, s->n) || (s->n <= f->blocks.log.flushed && PLANTED(VOLUME_BUG_RING_OVERRUN)))) {
+	while ((s = l->ring) && file_flushed(f, s->n)) {
 		DL_DELETE(l->ring, s);
 		mem_free(s);
 	}
@@ -126,7 +125,7 @@ static bool link_has_room(const struct file *f, uint32_t bytes)
 {
 	const struct file_local *l = &f->local;
 
-	return !l->unflushed || PLANTED(VOLUME_BUG_NO_WINDOW) ||
+	return !l->unflushed ||
 	       l->unflushed_bytes + bytes <= MAX(meter_read(l->flushed, lag(f) / 4, f->v->now), WINDOW_MIN);
 }
 
@@ -161,7 +160,7 @@ static void append(struct file *f, struct block *b, struct record *first, uint32
 	}
 	writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = off, .len = bytes, .data = data,
 	                                   .due = l->unflushed ? f->v->now + GATHER_FOR : 0,
-	                                   .reserved = true, .unowed = PLANTED(VOLUME_BUG_LOG_UNOWED)});
+	                                   .reserved = true});
 	s = mem_new(sizeof(*s));
 	*s = (struct log_slot){.n = f->blocks.n, .off = off, .bytes = bytes};
 	DL_APPEND(l->ring, s);
@@ -182,7 +181,7 @@ enum local_obstacle ring_append(struct file *f)
 	uint64_t intents, bytes;
 	uint32_t off;
 
-	if (!size_is_flushed(f) && !PLANTED(VOLUME_BUG_LOGS_GROWTH))
+	if (!size_is_flushed(f))
 		return LOCAL_GROWS;
 	if (gate_of_another(f))
 		return LOCAL_OTHER_FILE;

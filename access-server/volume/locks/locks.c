@@ -93,7 +93,7 @@ static bool must_queue(const struct lock_op *op)
 	struct lock_op *other;
 	bool earlier = true;
 
-	if (f && f->lease.phase == PHASE_RECLAIM && !(op->query && PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED)))
+	if (f && f->lease.phase == PHASE_RECLAIM)
 		return true;
 	if (op->query) {
 		/* close(2) has returned already, so what it unlocks in the background goes first. */
@@ -261,7 +261,7 @@ static void on_lock(struct lock_op *op)
 		op_end(op, 0);
 		return;
 	}
-	lost = op->req && handle_is_lost(v, op->req) && !PLANTED(VOLUME_BUG_LOCK_KEPT);
+	lost = op->req && handle_is_lost(v, op->req);
 	if (!op->req || lost) {
 		/* Given up before it was granted. */
 		held_clear(file_get(v, op->lock.ino), &op->lock);
@@ -300,8 +300,6 @@ static bool missed_reclaim(const struct lock_op *op)
 {
 	const struct file *f = file_find(op->v, op->lock.ino);
 
-	if (PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED))
-		return false;
 	return op->overtaken || (f && f->lease.phase == PHASE_RECLAIM);
 }
 
@@ -469,7 +467,7 @@ void locks_lost(struct file *f)
 	struct lock_op *op, *next;
 	struct msg_op_lock l;
 
-	while (!PLANTED(VOLUME_BUG_LOCK_KEPT) && held_take_any(f, &l))
+	while (held_take_any(f, &l))
 		unlock_behind(v, &l);
 	locks_file_free(f);
 	DL_FOREACH_SAFE(table_of(v)->ops, op, next) {
@@ -484,7 +482,7 @@ void locks_of_writers_lost(struct file *f)
 	struct handle *h;
 
 	DL_FOREACH(f->engine.handles, h)
-		if (h->lost && !PLANTED(VOLUME_BUG_LOCK_KEPT))
+		if (h->lost)
 			locks_release(f->v, f, h->id);
 	DL_FOREACH_SAFE(table_of(f->v)->ops, op, next) {
 		if (op->lock.ino == f->ino && !op->in_call && op->req && handle_is_lost(f->v, op->req))

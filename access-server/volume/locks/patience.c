@@ -14,7 +14,7 @@
 
 static bool stays_free(struct patience *p, nsec_t now)
 {
-	if (p->last_met - p->first_met <= UNLOCK_TAKES || PLANTED(VOLUME_BUG_WAITER_WINS))
+	if (p->last_met - p->first_met <= UNLOCK_TAKES)
 		return true;
 	if (!p->free_since)
 		p->free_since = now;
@@ -40,8 +40,7 @@ bool test_goes_on(struct lock_op *op, uint8_t found)
 	const struct msg_op_lock *l = &op->lock;
 	struct volume *v = op->v;
 
-	if (!op->req || op->interrupted || l->flavour != LOCK_POSIX || !qemu_lock_byte(l->start, l->end) ||
-	    PLANTED(VOLUME_BUG_TESTS_ONCE))
+	if (!op->req || op->interrupted || l->flavour != LOCK_POSIX || !qemu_lock_byte(l->start, l->end))
 		return false;
 	if (found == F_UNLCK)
 		return !stays_free(&op->patience, v->now);

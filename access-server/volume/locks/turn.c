@@ -66,7 +66,7 @@ static struct turn *turn_new(struct volume *v, uint64_t ino, enum turn_state sta
 	struct turn *t = mem_new(sizeof(*t));
 
 	*t = (struct turn){.v = v, .ino = ino, .session = row.owner, .state = state, .timer.fire = on_timer};
-	if (v->config.ledger && !PLANTED(VOLUME_BUG_TURN_UNKEPT))
+	if (v->config.ledger)
 		t->row = ledger_replace(v->config.ledger, NULL, ROW_LOCK, &row, sizeof(row));
 	DL_APPEND(table_of(v)->turns, t);
 	return t;
@@ -118,7 +118,7 @@ static void tell(struct turn *t)
 	if (t->state != TURN_ENDING || t->in_call || change_is_out(t))
 		return;
 	timer_stop(t->v, &t->timer);
-	if (f && !PLANTED(VOLUME_BUG_TURN_UNTOLD))
+	if (f)
 		m.op_turn.locks = held_encode_within(f, TURN_TOLD_FIRST, TURN_LAST);
 	t->in_call = true;
 	t->call.done = on_told;
@@ -150,7 +150,7 @@ static void give_up_locks(struct turn *t, enum status status)
 	        "file=%" PRIu64 " epoch=%" PRIu64 ": locks lost, open handles fail until closed: %s", f->ino,
 	        f->lease.epoch, status == STATUS_NO_SPACE ? "the file has too many" : "they were refused");
 	DL_FOREACH(f->engine.handles, h)
-		if ((!h->read_only || locks_held_through(f, h->id)) && !PLANTED(VOLUME_BUG_REFUSAL_IGNORED))
+		if (!h->read_only || locks_held_through(f, h->id))
 			handle_lose(h);
 	file_waiting_fail(f);
 	locks_lost(f);
@@ -261,8 +261,7 @@ static bool tests(struct file *f, struct turn *t, const struct lock_op *op)
 {
 	const struct msg_op_lock *l = &op->lock;
 
-	if (!is_under(t, l) || op->patience.first_met ||
-	    (is_locked_here(f, l->start, l->end, l) && !PLANTED(VOLUME_BUG_NEIGHBOUR_UNSEEN)))
+	if (!is_under(t, l) || op->patience.first_met || is_locked_here(f, l->start, l->end, l))
 		return false;
 	op->req->lock.type = F_UNLCK;
 	t->tested |= l->start == QEMU_WRITES;
@@ -291,17 +290,13 @@ bool turn_answers(struct lock_op *op)
 	    (op->req && handle_is_lost(v, op->req)) || !is_calm(f, op))
 		return false;
 	closed = closes(t, op);
-	if (closed && t->state == TURN_COVERED && PLANTED(VOLUME_BUG_COVER_GOES)) {
-		turn_free(t);
-		return false;
-	}
 	if (!closed && !(op->query ? tests(f, t, op) : grants(f, t, op)))
 		return false;
 	t = find(v, f->ino);
 	/* Another host may be waiting for these very locks to go. */
 	if (closed && (t->state == TURN_COVERED || !is_locked_here(f, TURN_FIRST, TURN_LAST, NULL)))
 		end(t);
-	else if ((t->tested || t->state == TURN_COVERED) && !PLANTED(VOLUME_BUG_TURN_LINGERS))
+	else if (t->tested || t->state == TURN_COVERED)
 		timer_set(v, &t->timer, MIN(t->until, v->now + TESTED_FOR));
 	return true;
 }
@@ -313,7 +308,7 @@ static void on_asked(struct session_call *call, const struct msg *m)
 	struct turn *t = container_of(call, struct turn, call), *other;
 
 	t->in_call = false;
-	if (!m || (m->r_status.status != STATUS_OK && !PLANTED(VOLUME_BUG_NO_TURN))) {
+	if (!m || m->r_status.status != STATUS_OK) {
 		turn_over(t);
 		return;
 	}
@@ -338,7 +333,7 @@ void turn_ask(const struct lock_op *op)
 	t->call.done = on_asked;
 	session_call(f->v->session, &t->call, &m);
 	if (op->lock.start == QEMU_READS)
-		file_report(f, PLANTED(VOLUME_BUG_ANY_LOCK_WRITES) ? OUTCOME_WILL_WRITE : OUTCOME_WILL_STAT);
+		file_report(f, OUTCOME_WILL_STAT);
 }
 
 /* --- sessions and successors --- */

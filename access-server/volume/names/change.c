@@ -480,7 +480,7 @@ static bool may_replace(const struct name_op *op)
 	if (op->req->rename_flags & RENAME_NOREPLACE)
 		return false;
 	if (!dir->leased || (i ? i->unknown : !dir->whole))
-		return !PLANTED(VOLUME_BUG_UNCACHED_REPLACES);
+		return true;
 	return i && i->ino;
 }
 

@@ -118,7 +118,7 @@ static bool data_safe(struct inherited_names *in, const struct row_name *row)
 {
 	const struct file *f = row->after_data ? file_find(in->v, change_of(row).ino) : NULL;
 
-	return !f || !f->ledger.entries || PLANTED(VOLUME_BUG_RENAMES_FIRST) ||
+	return !f || !f->ledger.entries ||
 	       (in->waits_since && in->v->now > in->waits_since + DATA_WAITS &&
 	        row == in->names.row[in->entered]);
 }
@@ -224,10 +224,6 @@ void deleg_inherit(struct volume *v, const struct msg_op_creates *sent)
 		count(v, in->names.row[i], 1, false);
 	while (new_file_take(&c, &one))
 		in->sent++;
-	if (PLANTED(VOLUME_BUG_IDS_EARLY)) {
-		deleg_ids_unusable(v, v->ledger.row->ids_end);
-		hold_begin(v, FILE_ROOT);
-	}
 	if (!sent)
 		go_on(in);
 }

@@ -107,7 +107,7 @@ static void keep_made(struct volume *v, const struct held_dir *d, struct node *n
 {
 	const struct made *first = deleg_of(v)->queue, *m = first;
 
-	if (d->files == 0 || PLANTED(VOLUME_BUG_MADE_FORGOTTEN))
+	if (d->files == 0)
 		return;
 	do {
 		m = m->prev; /* of the first one: the last */

@@ -120,7 +120,7 @@ bool deleg_data_safe(struct volume *v, const struct made *m)
 	const struct file *f = m->data_n ? file_find(v, m->ino) : NULL;
 
 	return !f || f->lease.mode != LEASE_EXCLUSIVE || f->lease.epoch != m->data_epoch ||
-	       file_flushed(f, m->data_n) || v->now - m->since > DATA_WAITS || PLANTED(VOLUME_BUG_MOVED_EMPTY);
+	       file_flushed(f, m->data_n) || v->now - m->since > DATA_WAITS;
 }
 
 static void set_dir(struct volume *v, uint64_t ino, int entries, uint64_t now)

@@ -28,8 +28,7 @@ struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 bool names_ours(const struct file *f)
 {
 	return f && f->inode.known && f->names.meta && !S_ISDIR(f->inode.catalog.mode) &&
-	       f->inode.catalog.nlink > 0 && none_under_way(f) &&
-	       (alone(f) || PLANTED(VOLUME_BUG_REMOVES_KNOWN));
+	       f->inode.catalog.nlink > 0 && none_under_way(f) && alone(f);
 }
 
 /* Nobody else knows a directory that is held, nor what is in it. */

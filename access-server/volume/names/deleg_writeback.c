@@ -70,7 +70,7 @@ static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 
 	if (!f)
 		return;
-	if (f->names.unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
+	if (f->names.unentered && counted) {
 		f->names.unentered--;
 		revoke_changed(f);
 	}
@@ -172,15 +172,6 @@ static void on_entered(struct session_call *call, const struct msg *m)
 	deleg_send(v);
 }
 
-static bool back_early(const struct volume *v)
-{
-	const struct held_dir *d = v->names.deleg->dirs;
-
-	while (d && !(d->recalled && d->state == DIR_HELD))
-		d = d->hh.next;
-	return d && PLANTED(VOLUME_BUG_BACK_EARLY);
-}
-
 static struct span encode_files(struct volume *v)
 {
 	struct deleg *c = deleg_of(v);
@@ -188,7 +179,7 @@ static struct span encode_files(struct volume *v)
 	struct made *m = c->queue;
 	uint8_t *bytes, *p;
 
-	for (c->sent = 0; m && c->sent < BATCH_FILES && !back_early(v) && deleg_data_safe(v, m); c->sent++) {
+	for (c->sent = 0; m && c->sent < BATCH_FILES && deleg_data_safe(v, m); c->sent++) {
 		len += new_file_bytes(&m->f);
 		m = m->next;
 	}
@@ -218,7 +209,7 @@ static bool goes_back(struct volume *v, const struct held_dir *d)
 		return d->state == DIR_BACK;
 	if (!is_sent(v, d->ino))
 		return false;
-	return (d->files == d->sending || back_early(v)) && (d->recalled || v->now - d->used >= HELD_IDLE);
+	return d->files == d->sending && (d->recalled || v->now - d->used >= HELD_IDLE);
 }
 
 static struct span encode_back(struct volume *v)

@@ -134,7 +134,7 @@ void names_readdir(struct volume *v, struct vol_req *req)
 		names_ahead_reads(v, req->ino);
 	if (req->off == 0 && req->front)
 		deleg_listed(v, req->ino);
-	if (n && req->off == 0 && !node_usable(v, n) && !PLANTED(VOLUME_BUG_LIST_OLD))
+	if (n && req->off == 0 && !node_usable(v, n))
 		node_drop_kind(v, n, ITEM_DIRENTS);
 	n = node_find(v, req->ino);
 	if (n)
@@ -152,7 +152,7 @@ void names_readdir(struct volume *v, struct vol_req *req)
 	op->dir = node_pin(v, req->ino);
 	op->ask.type = MSG_TYPE_q_readdir;
 	op->ask.q_readdir.dir = req->ino;
-	op->ask.q_readdir.cookie = req->off + (req->off && PLANTED(VOLUME_BUG_LIST_SKIPS));
+	op->ask.q_readdir.cookie = req->off;
 	op->ask.q_readdir.bytes_max = MIN(v->config.dirents_bytes,
 	                                  req->off ? NAMES_DIRENTS_BYTES : NAMES_DIRENTS_FIRST);
 	op_send(op);

@@ -20,7 +20,7 @@ static bool same_kind(const struct file *f, const struct msg_r_inode *r)
 static struct file *take(struct volume *v, const struct msg_r_inode *r, bool late, bool change)
 {
 	struct file *f = file_get(v, r->ino);
-	bool leases = session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED);
+	bool leases = session_shared_valid(v->session);
 
 	v->names.newest_ino = MAX(v->names.newest_ino, file_order(r->ino));
 	if (!change && file_unentered(f))

@@ -24,8 +24,7 @@ static bool expire(struct volume *v, struct node *n)
 	if (n->voids == names_of(v)->voids)
 		return false;
 	n->voids = names_of(v)->voids;
-	if (n->pins || !PLANTED(VOLUME_BUG_NAMES_KEPT))
-		node_drop(v, n);
+	node_drop(v, n);
 	return true;
 }
 

@@ -180,7 +180,7 @@ struct spread limits_spread(const struct file *f, uint32_t len)
 	struct account *a = len > PART_BYTES ? account_find(f->v, file_project(f->ino)) : NULL;
 	double debt = 0;
 
-	if (!a || PLANTED(VOLUME_BUG_BURSTS))
+	if (!a)
 		return (struct spread){0};
 	fill(&a->limits, f->v->now);
 	for (unsigned k = 0; k < LIMITS; k++) {

@@ -164,7 +164,7 @@ void quota_step(struct file *f)
 		return;
 	if (p->counted && (f->lease.mode != LEASE_EXCLUSIVE || p->grant != f->lease.grant))
 		quota_file_free(f);
-	p->recovered |= (f->lease.phase == PHASE_RECOVER || reclaims) && !PLANTED(VOLUME_BUG_HEIR_SILENT);
+	p->recovered |= f->lease.phase == PHASE_RECOVER || reclaims;
 	if (f->lease.mode != LEASE_EXCLUSIVE)
 		return;
 	if (!p->counted)

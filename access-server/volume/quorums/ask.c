@@ -60,8 +60,6 @@ static void refused(struct file *f)
 	if (!q->refused_since)
 		q->refused_since = now;
 	every = now < q->refused_since + REFUSED_FOR_LONG ? ASK_AGAIN : ASK_AGAIN_LATER;
-	if (PLANTED(VOLUME_BUG_ASKS_SELDOM))
-		every = REFUSED_FOR_LONG;
 	q->not_before = (now / every + 1) * every;
 }
 
@@ -171,8 +169,6 @@ void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_
 		DL_APPEND2(v->quorums.queue, f, quorums.prev, quorums.next);
 	v->quorums.push.fire = push;
 	timer_set_sooner(v, &v->quorums.push, v->now + NSEC_MSEC);
-	if (alone && PLANTED(VOLUME_BUG_COUNTS_EARLY))
-		accepted(f, UINT32_MAX);
 }
 
 void quorums_add(struct file *f, slot_sets_t more, unsigned alone)

@@ -13,7 +13,7 @@
 
 static bool suffices(const struct file *f, slot_sets_t list)
 {
-	return list && (lag_leaves(f, list) || PLANTED(VOLUME_BUG_REMOVES_EARLY));
+	return list && lag_leaves(f, list);
 }
 
 static slot_sets_t find_target(const struct file *f)
@@ -25,8 +25,6 @@ static slot_sets_t find_target(const struct file *f)
 		return 0;
 	if (suffices(f, f->blocks.usual))
 		return f->blocks.usual;
-	if (PLANTED(VOLUME_BUG_DEAD_QUORUMS))
-		return 0;
 	return suffices(f, newest) ? newest : suffices(f, granted) ? granted : 0;
 }
 

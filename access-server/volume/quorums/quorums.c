@@ -163,17 +163,10 @@ void quorums_file_init(struct file *f)
 
 void quorums_from_catalog(struct file *f, slot_sets_t list)
 {
-	const bool in_doubt = f->quorums.change == CHANGE_IN_DOUBT;
-
 	quorums_leave(f);
-	f->quorums.list = PLANTED(VOLUME_BUG_USUAL_LIST) ? 0 : list;
+	f->quorums.list = list;
 	f->quorums.retired = f->quorums.target = 0;
 	f->quorums.granted &= list;
-	if (in_doubt && f->quorums.alone && PLANTED(VOLUME_BUG_COUNTS_IN_DOUBT)) {
-		f->quorums.list = f->quorums.asked;
-		f->quorums.granted |= slot_set(f->quorums.alone);
-		f->quorums.policy = UINT32_MAX;
-	}
 }
 
 void quorums_lease_ends(struct file *f)

@@ -150,8 +150,7 @@ static void tell_pages(struct block *b, const struct msg_read_reply *r)
 
 bool copy_same_sum(const struct copy *c, uint32_t p)
 {
-	if (c->stamps[SOURCE] && c->stamps[SOURCE][p] != c->stamps[TARGET][p] &&
-	    !PLANTED(VOLUME_BUG_STAMPS_UNSEEN))
+	if (c->stamps[SOURCE] && c->stamps[SOURCE][p] != c->stamps[TARGET][p])
 		return false;
 	return memcmp(c->sums[SOURCE] + p * 8, c->sums[TARGET] + p * 8, 8) == 0;
 }
@@ -285,7 +284,7 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 /* The time that a source has spent on scattered pages does not count (trap B14). */
 static void note_progress(struct copy *c)
 {
-	if (c->rpc && !PLANTED(VOLUME_BUG_COPY_IMPATIENT))
+	if (c->rpc)
 		c->began = MAX(c->began, c->rpc->progressed);
 }
 
@@ -346,7 +345,7 @@ static void read_wanted(struct copy *c)
 	for (uint32_t i = 0; i < pages; i++)
 		if (c->page[c->page_at + i] == PAGE_WANTED)
 			bit_set(wanted, i);
-	if (c->f->v->env->levels.cluster >= LEVEL_WANTED && !PLANTED(VOLUME_BUG_COPIES_GAPS))
+	if (c->f->v->env->levels.cluster >= LEVEL_WANTED)
 		m.read.wanted = (struct span){wanted, DIV_UP(pages, 8)};
 	c->rpc = file_rpc(c->f, &m, on_data, c, 0);
 }
@@ -566,10 +565,10 @@ void copy_source_sums(struct copy *c, const struct msg *m)
 	c->at = r->version;
 	c->at_closed = r->closed;
 	/* Equal versions have equal bytes, whichever of the two was recovered or copied since. */
-	if (version_eq(c->at, c->old) && !PLANTED(VOLUME_BUG_EQUAL_AHEAD))
+	if (version_eq(c->at, c->old))
 		c->at_closed = MAX(r->closed, c->old_closed);
 	source = (struct rank){MAX(c->at_closed, c->closed), r->version};
-	if (rank_cmp(source, target) < 0 && !PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
+	if (rank_cmp(source, target) < 0) {
 		copy_end(c, outranked(c));
 		return;
 	}

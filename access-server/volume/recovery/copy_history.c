@@ -7,8 +7,7 @@
 
 static struct span pins_of(const struct copy *c)
 {
-	return block_is_stamped(c->f, c->no) && !PLANTED(VOLUME_BUG_COPIES_LIVE) ? c->f->blocks.pinned->pins
-	                                                                         : (struct span){0};
+	return block_is_stamped(c->f, c->no) ? c->f->blocks.pinned->pins : (struct span){0};
 }
 
 bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_reply *r)
@@ -98,9 +97,7 @@ void history_install(const struct copy *c, struct msg_install *m)
 	runs = mem_new_array(pages, STAMP_RUN_BYTES);
 	m->stamps = (struct span){runs, stamps_encode(c->stamps[SOURCE], pages, runs)};
 	m->keep = pin_below(p->pins, c->missed ? c->missed : c->at.epoch);
-	if (PLANTED(VOLUME_BUG_NEWEST_KEEP) || PLANTED(VOLUME_BUG_COPIES_LIVE))
-		m->keep = PLANTED(VOLUME_BUG_COPIES_LIVE) ? 0 : p->keep;
-	if (c->step && !PLANTED(VOLUME_BUG_STEP_CLOSES)) {
+	if (c->step) {
 		m->step = 1;
 		m->closed = c->old_closed;
 	}

@@ -65,7 +65,7 @@ static bool keeps_writes(const struct copy *c)
 {
 	const struct block *b = block_find(c->f, c->no);
 
-	return b && b->records && !PLANTED(VOLUME_BUG_NO_REBUILD);
+	return b && b->records;
 }
 
 static void rebuild_from_nothing(struct copy *c)
@@ -152,7 +152,7 @@ static void spare_next(struct copy *c)
 	while (i < REPLICAS && (!(c->spare >> i & 1) || peer_get(c->f->v, c->server[i])->down))
 		i++;
 	if (i == REPLICAS || !any(c, PAGE_BAD)) {
-		c->unasked = (c->unasked || c->spare != 0) && !PLANTED(VOLUME_BUG_LOSE_EARLY);
+		c->unasked = c->unasked || c->spare != 0;
 		bad_pages_end(c);
 		return;
 	}

@@ -49,19 +49,6 @@ void rec_progress(struct recovery *r)
 
 /* --- GATHER --- */
 
-/* Planted bug: one answer from each of two sites is taken for a majority of every block. */
-bool rec_sites_sealed(struct recovery *r)
-{
-	unsigned sites = 0;
-
-	if (!PLANTED(VOLUME_BUG_SEAL_SITES))
-		return false;
-	for (unsigned k = 0; k < r->servers; k++)
-		if (rec_counts(&r->server[k]))
-			sites |= r->server[k].sites;
-	return __builtin_popcount(sites) >= 2;
-}
-
 static bool attr_is_decided(struct recovery *r)
 {
 	server_id_t server[REPLICAS];
@@ -106,7 +93,7 @@ void rec_attr_wait(struct recovery *r)
 
 bool rec_partial(struct recovery *r)
 {
-	return rec_some_wait(r, false) && !rec_sites_sealed(r);
+	return rec_some_wait(r, false);
 }
 
 /* True if the file has too many blocks to recover without the missing servers. A CLOSE has to name every
@@ -167,10 +154,9 @@ void rec_consider(struct recovery *r)
 		timer_stop(v, &r->patience);
 		return;
 	}
-	if ((!attr_is_decided(r) && !rec_sites_sealed(r)) ||
-	    (r->f->recovery.attr_wait_all && !attr_all_told(r)))
+	if (!attr_is_decided(r) || (r->f->recovery.attr_wait_all && !attr_all_told(r)))
 		return;
-	if (r->f->recovery.accept && !one_is_left(r) && !PLANTED(VOLUME_BUG_ACCEPT_EMPTY))
+	if (r->f->recovery.accept && !one_is_left(r))
 		return;
 	if (!all && r->f->recovery.accept && !too_large(r, 0)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE_ACCEPT);
@@ -199,8 +185,6 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	s->rpc = NULL;
 	rpc_cancel(rpc);
 	s->complete = r->complete;
-	if (PLANTED(VOLUME_BUG_BLANK_MEETS))
-		f->recovery.accept |= !r->complete;
 	if (r->complete || f->recovery.accept) {
 		rec_list(s);
 		return true;
@@ -275,8 +259,7 @@ struct recovery *recovery_adopt(struct file *f)
 	f->recovery.run = NULL;
 	f->recovery.whole = f->recovery.attr_wait_all = false;
 	f->recovery.log_waits = (uint8_t)rec_log_waits(r);
-	f->recovery.partial = f->recovery.refused_n > 0 || f->recovery.log_waits ||
-	                      (rec_some_wait(r, true) && !rec_sites_sealed(r));
+	f->recovery.partial = f->recovery.refused_n > 0 || f->recovery.log_waits || rec_some_wait(r, true);
 	lag_set_unclean(f, f->recovery.partial);
 	inode_recovered(f, &r->attr);
 	clone_lower(f, r->attr.size);
@@ -301,15 +284,13 @@ void recovery_apply(struct recovery *r)
 		blocks_all_known(f);
 	rec_log_replay(r);
 	HASH_ITER(hh, r->blocks, rb, next)
-		if (!rb->waits && !f->recovery.log_waits && !rb->holes &&
-		    rb->no < (PLANTED(VOLUME_BUG_LOG_IS_DATA) ? BLOCK_ATTR : BLOCK_LOG) &&
+		if (!rb->waits && !f->recovery.log_waits && !rb->holes && rb->no < BLOCK_LOG &&
 		    !version_eq(rb->winner.version, VERSION_NONE))
 			zero_block(f, rb, a);
 	/* If this server dies too, the next recovery must not find a larger size while old data beyond the
 	 * size is still there. So no record with a larger size is sent before these zeros are flushed. The
 	 * price: the first fsync of a file that grows right after a recovery takes one more round trip. */
-	if (!PLANTED(VOLUME_BUG_TAIL_LATE))
-		writer_set_gate(f);
+	writer_set_gate(f);
 	/* While blocks wait the trim stays pending: the recovery that decides them needs it. */
 	if (a->trim_from != UINT64_MAX)
 		trim_resume(f, a);
@@ -339,8 +320,7 @@ static void attr_of_catalog(struct recovery *r)
 /* True if the catalog was told size and times after this record was written. */
 static bool told_since(const struct file *f, struct version record)
 {
-	return version_eq(record, VERSION_NONE) ||
-	       (version_cmp(record, f->inode.reported) <= 0 && !PLANTED(VOLUME_BUG_OLD_RECORD));
+	return version_eq(record, VERSION_NONE) || version_cmp(record, f->inode.reported) <= 0;
 }
 
 /* The newest attribute record is lost. Goes on with the one in r->attr, of version `at`, or with the
@@ -397,7 +377,7 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	note_recovered(f, slice_data(m->payload));
-	if (attr_base_decode(slice_data(m->payload), &base) == 0 && !PLANTED(VOLUME_BUG_LIMIT_FORGOTTEN))
+	if (attr_base_decode(slice_data(m->payload), &base) == 0)
 		clone_lower(f, base.layer[0].limit);
 	attr_end(r, r->attr_lost || r->attr_doubt, reply->version);
 	return true;
@@ -574,10 +554,7 @@ static void rec_close(struct recovery *r)
 
 		if (!rec_open(s))
 			continue;
-		if (PLANTED(VOLUME_BUG_NO_CLOSE))
-			s->state = REC_CLOSED;
-		else
-			close_send(r, s);
+		close_send(r, s);
 	}
 	closed_look(r, true);
 }

@@ -59,8 +59,6 @@ static void judge(struct recovery *r, struct rec_block *rb)
 	}
 	rb->waits = !rec_decides(r->f, takers(r, rb)) ||
 	            (rb->no == BLOCK_LOG && !rec_log_decides(r, rb->known | rb->unreadable));
-	if (rb->waits && rec_sites_sealed(r))
-		rb->waits = false;
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
 	 * sent. */
 	for (unsigned i = 0; i < REPLICAS; i++)
@@ -71,7 +69,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 /* True if these slots alone may have confirmed a flush (trap R7). */
 static bool may_have_flushed(const struct recovery *r, unsigned slots)
 {
-	return slots_contain(slots, r->f->recovery.meets) && !PLANTED(VOLUME_BUG_ALONE_UNFLUSHED);
+	return slots_contain(slots, r->f->recovery.meets);
 }
 
 /* For a winner that only one server has, with a page that it cannot read. If all others count and it is no
@@ -84,7 +82,7 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 
 	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
-	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good) && !PLANTED(VOLUME_BUG_LOG_PASSED_OVER))
+	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good))
 		return false;
 	r->attr_doubt = r->attr_doubt || rb->known != file_slots(r->f);
 	rb->unreadable |= 1u << from;
@@ -220,7 +218,7 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good);
 	if (rb->no == BLOCK_LOG) /* reading it fails then */
 		c->may_lose = r->f->recovery.accept;
-	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->lease.epoch;
+	c->closed = r->f->lease.epoch;
 	c->done = on_copied;
 	c->ctx = r;
 	DL_APPEND(r->copies, c);

@@ -18,7 +18,7 @@ static unsigned home(const struct recovery *r)
 
 static bool met(const struct recovery *r, unsigned slots)
 {
-	return !home(r) || slots & home(r) || PLANTED(VOLUME_BUG_HOME_UNMET);
+	return !home(r) || slots & home(r);
 }
 
 bool rec_log_confirmed(const struct recovery *r, unsigned slots)
@@ -40,7 +40,7 @@ static unsigned slots_in(struct recovery *r, enum rec_state state)
 
 bool rec_log_decides(struct recovery *r, unsigned slots)
 {
-	return met(r, slots | (PLANTED(VOLUME_BUG_BLANK_HOME) ? slots_in(r, REC_BLANK) : 0));
+	return met(r, slots);
 }
 
 bool rec_log_expects_home(struct recovery *r)
@@ -178,8 +178,7 @@ bool rec_log_reads(struct recovery *r)
 static bool intent_follows(const struct intent *i, struct version has)
 {
 	return version_eq(has, i->prev) ||
-	       (has.n == 0 && i->prev.epoch < has.epoch && has.epoch < i->version.epoch &&
-	        !PLANTED(VOLUME_BUG_STEP_UNLOGGED));
+	       (has.n == 0 && i->prev.epoch < has.epoch && has.epoch < i->version.epoch);
 }
 
 void rec_log_replay(struct recovery *r)
@@ -188,13 +187,10 @@ void rec_log_replay(struct recovery *r)
 		struct new_record w =
 			{.op = i->op, .off = i->off, .len = i->len, .again = i->version, .unowed = true};
 		struct rec_block *rb = block_of(r, i->block);
-		const bool follows = intent_follows(i, rb->winner.version);
 
-		if (rb->waits || (!follows && !PLANTED(VOLUME_BUG_REPLAYS_ANY)) ||
+		if (rb->waits || !intent_follows(i, rb->winner.version) ||
 		    i->version.epoch >= r->f->lease.epoch)
 			continue;
-		if (!follows || PLANTED(VOLUME_BUG_RENUMBERS))
-			w.again = VERSION_NONE;
 		if (i->op == WRITE_DATA) {
 			w.data = (struct slice){iobuf_new_reserve(i->len), 0, i->len};
 			memcpy(w.data.buf->data, i->data, i->len);

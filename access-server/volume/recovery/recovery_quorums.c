@@ -16,14 +16,12 @@
 
 bool rec_holds(const struct file *f, unsigned slots)
 {
-	return slots_contain(slots, f->recovery.closes) ||
-	       (slots_count(slots) > 1 && PLANTED(VOLUME_BUG_SAME_SITE));
+	return slots_contain(slots, f->recovery.closes);
 }
 
 bool rec_decides(const struct file *f, unsigned slots)
 {
-	return rec_holds(f, slots) && (slots_meet(slots, f->recovery.meets) || PLANTED(VOLUME_BUG_SAME_SITE) ||
-	                               PLANTED(VOLUME_BUG_CONTAINS_MEETS));
+	return rec_holds(f, slots) && slots_meet(slots, f->recovery.meets);
 }
 
 static const struct rec_server *find(const void *r, server_id_t id)
@@ -49,12 +47,7 @@ static bool is_silent(const void *r, server_id_t id)
 bool rec_some_wait(struct recovery *r, bool closed)
 {
 	bool (*missing)(const void *r, server_id_t id) = closed ? is_not_closed : does_not_count;
-	unsigned n = 0;
 
-	for (unsigned k = 0; k < r->servers; k++)
-		n += missing(r, r->server[k].id);
-	if (n <= 1 && PLANTED(VOLUME_BUG_ONE_MISSING))
-		return false;
 	FOR_EACH_SLOT_SET(slots, slots_left(file_layout(r->f), missing, r))
 		if (!rec_decides(r->f, slots))
 			return true;
@@ -77,7 +70,7 @@ static bool all_silent_are_absent(struct recovery *r)
 void rec_copy_failed(struct recovery *r)
 {
 	r->copy_failed = true;
-	if (r->only_usual && !PLANTED(VOLUME_BUG_TWO_OR_NONE))
+	if (r->only_usual)
 		r->f->recovery.closes = file_listed(r->f);
 }
 
@@ -88,8 +81,7 @@ bool rec_widens(struct recovery *r)
 	bool all_meet;
 
 	f->recovery.closes = file_listed(f) & f->blocks.usual;
-	r->only_usual = sites_distinct(f->blocks.site) && !rec_some_wait(r, false) &&
-	                !PLANTED(VOLUME_BUG_CLOSED_ALONE);
+	r->only_usual = sites_distinct(f->blocks.site) && !rec_some_wait(r, false);
 	if (r->only_usual)
 		return false;
 	f->recovery.closes = file_listed(f);

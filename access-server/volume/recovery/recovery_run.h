@@ -157,7 +157,6 @@ void rec_copy_some(struct recovery *r);
 /* Every block is on a quorum: begins the next phase. */
 void rec_copied(struct recovery *r);
 void rec_progress(struct recovery *r); /* puts off the deadline */
-bool rec_sites_sealed(struct recovery *r); /* for the planted bug of trap A3 */
 /* Ends this recovery; the next one waits for all servers that may have the record. */
 void rec_attr_wait(struct recovery *r);
 

@@ -75,8 +75,6 @@ bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 
 		if (fill->target[i].id != s)
 			continue;
-		if (beside && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->blocks.map, s))
-			return false;
 		*id = placement_id(f->inode.catalog.map,
 		                   beside ? f->blocks.moved[__builtin_ctz(beside)] : last + 1);
 		return true;
@@ -447,7 +445,7 @@ static bool on_sealed(struct rpc *rpc, const struct msg *m)
 		return false;
 	fill->rpc = NULL;
 	rpc_cancel(rpc);
-	if (!m->seal_reply.complete && serves_already(fill) && !PLANTED(VOLUME_BUG_FILLS_BLANK)) {
+	if (!m->seal_reply.complete && serves_already(fill)) {
 		server_id_t blank = t->id;
 
 		fill_stop(f);
@@ -539,7 +537,7 @@ static slot_sets_t may_lack(const struct file *f, const struct move_plan *p)
 	const slot_sets_t usual = quorums_usual((struct map_layout){p->map, p->site});
 	const bool keeps_three = sites_distinct(f->blocks.site) && sites_distinct(p->site);
 	const bool strict = (keeps_three || !map_allows(p->map, f->ino, f->blocks.site)) &&
-	                    slots_in_site(p->site, p->site[0]) != slots && !PLANTED(VOLUME_BUG_ONE_STAYS);
+	                    slots_in_site(p->site, p->site[0]) != slots;
 	slot_sets_t allowed = 0;
 
 	FOR_EACH_SLOT_SET(lacking, slot_subsets(slots))

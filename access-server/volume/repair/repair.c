@@ -433,7 +433,7 @@ static bool copy_some(struct repair *r)
  * and no snapshot could be read there (trap S9). So it is copied once more. */
 static bool copy_exceptions_anew(struct repair *r)
 {
-	for (unsigned k = 0; k < r->excepts && !PLANTED(VOLUME_BUG_COPY_OVERTAKES); k++) {
+	for (unsigned k = 0; k < r->excepts; k++) {
 		server_id_t server[REPLICAS];
 		struct copy *c, *next;
 
@@ -486,8 +486,7 @@ out_again:
  * the replicas that have them (trap R8). */
 static void note_needs(struct repair *r, unsigned slots)
 {
-	if (file_list_varies(r->f) && slots && !slots_contain(slots, file_listed(r->f)) &&
-	    !PLANTED(VOLUME_BUG_PROVEN_UNLISTED))
+	if (file_list_varies(r->f) && slots && !slots_contain(slots, file_listed(r->f)))
 		r->needs |= slot_set(slots);
 }
 
@@ -495,7 +494,7 @@ static void note_needs(struct repair *r, unsigned slots)
  * server's previous disk, and a replica that is not stale may not have them yet. */
 static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
 {
-	const struct block *b = PLANTED(VOLUME_BUG_PROVEN_EXPOSED) ? NULL : block_find(f, no);
+	const struct block *b = block_find(f, no);
 	const struct record *newest = NULL;
 	const uint64_t confirmed = no == BLOCK_LOG ? f->blocks.log.confirmed : 0; /* perhaps by it alone */
 
@@ -521,11 +520,10 @@ static bool except(struct repair *r, uint64_t no)
 			return false;
 		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
 		whole = slots_whole(f, no, clean);
-		if (no == BLOCK_LOG && clean && !whole && !PLANTED(VOLUME_BUG_HOME_PROVEN))
+		if (no == BLOCK_LOG && clean && !whole)
 			return false;
 		if (!file_list_varies(f))
-			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1 &&
-			                               !PLANTED(VOLUME_BUG_PROVEN_ALONE));
+			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1);
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
 		note_needs(r, whole);
@@ -636,7 +634,7 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	rpc_cancel(rpc);
 	/* The next recovery waits for a flush, which may need this server. It cannot be proven while blocks
 	 * wait for it, so it counts for the unflushed ones alone (trap A3). */
-	if (f->recovery.partial && f->lease.phase == PHASE_SETTLE && !PLANTED(VOLUME_BUG_NO_STAND_IN)) {
+	if (f->recovery.partial && f->lease.phase == PHASE_SETTLE) {
 		if (lag_stand_in(f, r->server, m->seal_reply.complete))
 			resync_schedule(f, 0);
 		prove_end(r);
@@ -696,7 +694,7 @@ static bool proves_absent(const struct repair *r)
 {
 	const struct file *f = r->f;
 
-	if (!r->server || PLANTED(VOLUME_BUG_PROVES_DEAD))
+	if (!r->server)
 		return false;
 	return peer_get(f->v, r->server)->down ||
 	       (!r->scan && f->blocks.unsynced_n > 1 && f->v->now > r->begun_at + SEAL_PATIENCE);
@@ -723,8 +721,7 @@ static bool flush_needs_repair(struct file *f)
  * repair it. */
 static bool in_turn(const struct file *f)
 {
-	return f->lease.epoch % TURN_EPOCHS == 0 && !f->repair.only && f->v->now < f->lease.granted_at + TURN &&
-	       !PLANTED(VOLUME_BUG_REPAIR_YIELDS);
+	return f->lease.epoch % TURN_EPOCHS == 0 && !f->repair.only && f->v->now < f->lease.granted_at + TURN;
 }
 
 nsec_t repair_turn(const struct file *f)
@@ -769,7 +766,6 @@ static bool hopeless(const struct repair *r)
 	const bool goes_on = r->n > 0 && r->failures == 0;
 
 	return r->f->repair.only && r->f->lease.phase != PHASE_SETTLE &&
-	       !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
 	       (r->failures >= FAILURES_MAX || (v->now > r->success_at + SUCCESS_AFTER && !goes_on));
 }
 
@@ -778,8 +774,7 @@ static bool move_overtakes(const struct repair *r)
 {
 	const struct file *f = r->f;
 
-	return (f->repair.fill || r->failures >= MOVE_FAILURES || f->v->now > r->success_at + MOVE_AFTER) &&
-	       !PLANTED(VOLUME_BUG_PROVES_DEAD);
+	return f->repair.fill || r->failures >= MOVE_FAILURES || f->v->now > r->success_at + MOVE_AFTER;
 }
 
 /* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still

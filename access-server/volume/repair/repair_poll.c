@@ -15,7 +15,7 @@ static unsigned places(const struct volume *v)
 /* The leader is asked for many at once, not for one whenever one is done. */
 void repair_poll_soon(struct volume *v)
 {
-	if (v->repair.cursor && places(v) > v->config.repairs_max / 4 && !PLANTED(VOLUME_BUG_REPAIR_RESTS))
+	if (v->repair.cursor && places(v) > v->config.repairs_max / 4)
 		timer_set(v, &v->repair.poll, v->now);
 }
 

@@ -33,7 +33,7 @@ void setback_report(const struct volume *v, struct msg_heartbeat *hb)
 	const struct setback *s = &v->repair.setback;
 
 	hb->copies = v->recovery.copies_done;
-	if (v->env->now(v->env) >= v->repair.setback_until || PLANTED(VOLUME_BUG_SETBACKS_UNTOLD))
+	if (v->env->now(v->env) >= v->repair.setback_until)
 		return;
 	hb->setback = (uint8_t)s->cause;
 	hb->setback_moves = s->moves;

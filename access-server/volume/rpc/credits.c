@@ -171,7 +171,7 @@ static unsigned stale_and_full(struct volume *v, const server_id_t server[REPLIC
 void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
 {
 	for (unsigned i = 0; i < REPLICAS; i++)
-		if (!(stale >> i & 1) && !PLANTED(VOLUME_BUG_SPACE_TWICE))
+		if (!(stale >> i & 1))
 			peer_get(v, server[i])->claimed += bytes;
 }
 
@@ -188,8 +188,6 @@ int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_
 	const slot_sets_t counted = varies ? file_counted(f) : slot_set(3) | slot_set(5) | slot_set(6);
 	unsigned enough = 0, full = 0;
 
-	if (PLANTED(VOLUME_BUG_NO_GRANTS))
-		return 1;
 	for (unsigned i = 0; i < REPLICAS && server[i]; i++) {
 		struct peer *p = peer_get(v, server[i]);
 		uint64_t need = bytes + p->claimed;
@@ -203,8 +201,6 @@ int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_
 		else if (p->no_space && !p->asking) /* if its refusal is old it is being asked again */
 			full |= 1u << i;
 	}
-	if (full && PLANTED(VOLUME_BUG_ONE_FULL))
-		return -ENOSPC;
 	if (slots_contain(enough, counted))
 		return 1;
 	if (varies || slots_count(full) == 1)

@@ -36,8 +36,7 @@ void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_
 
 	/* The positions from before a restart are kept: they reveal a disk that forgot something. */
 	if (p->acked.boot != r->boot) {
-		if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
-			p->acked_before = p->acked;
+		p->acked_before = p->acked;
 		p->acked = (struct peer_acked){.boot = r->boot};
 	}
 	if (r->journal > p->acked.journal)
@@ -320,7 +319,7 @@ nsec_t rpc_progress_until(struct rpc *const *rpc)
 {
 	nsec_t until = 0;
 
-	for (unsigned i = 0; i < REPLICAS && !PLANTED(VOLUME_BUG_HEDGES_SEEKS); i++)
+	for (unsigned i = 0; i < REPLICAS; i++)
 		if (rpc[i] && rpc[i]->progressed && !peer_get(rpc[i]->v, rpc[i]->m.dst)->down)
 			until = MAX(until, rpc[i]->progressed + PROGRESS_HOLDS);
 	return until;
@@ -369,8 +368,7 @@ static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct seal
 		return false;
 	if (head.status == STATUS_STALE && f->lease.mode == LEASE_EXCLUSIVE) /* records may wait for it */
 		file_report(f, OUTCOME_DELETED);
-	if (head.seal <= f->lease.epoch ||
-	    (m->type == MSG_TYPE_read_reply && PLANTED(VOLUME_BUG_SERVES_LAPSED)))
+	if (head.seal <= f->lease.epoch)
 		return true;
 	peer_answered(f->v, m, head.status);
 	if (m->type == MSG_TYPE_seal_reply)

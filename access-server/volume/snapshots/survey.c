@@ -179,7 +179,7 @@ static void take_runs(struct survey *s, server_id_t id, struct span runs)
 
 		counts = r.block == judged ? counts : counts_for(s, id, r.block);
 		judged = r.block;
-		if (counts && !(r.kind == CHANGE_HOLE && PLANTED(VOLUME_BUG_HOLES_UNCHANGED)))
+		if (counts)
 			add(s, (struct extent){off, end, r.kind == CHANGE_HOLE});
 	}
 }

@@ -241,8 +241,7 @@ static nsec_t distance(struct volume *v, const struct place *p, unsigned slot, s
 unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server_id_t out[REPLICAS])
 {
 	const struct place *p = &w->place[layer];
-	const bool trusts = PLANTED(VOLUME_BUG_BASE_STALE);
-	const unsigned stale = trusts ? 0 : stale_get(&p->stale, no);
+	const unsigned stale = stale_get(&p->stale, no);
 	server_id_t server[REPLICAS];
 	nsec_t far[REPLICAS];
 	unsigned n = 0, at;
@@ -253,7 +252,7 @@ unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server
 		const unsigned i = (unsigned)((no + k) % REPLICAS); /* those in one site take turns */
 		nsec_t d;
 
-		if (!server[i] || stale >> i & 1 || (stale_has_server(&p->stale, server[i]) && !trusts))
+		if (!server[i] || stale >> i & 1 || stale_has_server(&p->stale, server[i]))
 			continue;
 		d = distance(w->f->v, p, i, server[i]);
 		for (at = n++; at > 0 && far[at - 1] > d; at--) {

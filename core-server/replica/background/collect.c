@@ -87,8 +87,7 @@ static void on_answer(struct session_call *call, const struct msg *reply)
 	    reply->r_bytes.status != STATUS_OK)
 		return;
 	/* The answer may come before the heartbeat's reply that tells of the level. */
-	r->collect.noted = MAX(reply->level, r->env->levels.cluster) >= LEVEL_DELETIONS &&
-	                   !PLANTED(REPLICA_BUG_DELETES_UNNOTED);
+	r->collect.noted = MAX(reply->level, r->env->levels.cluster) >= LEVEL_DELETIONS;
 	may_go = reply->r_bytes.bytes;
 	for (uint32_t at = 0; at + Q_FILES_ANSWER_BYTES <= may_go.len; at += Q_FILES_ANSWER_BYTES) {
 		uint64_t id = get_u64le(may_go.p + at);
@@ -159,8 +158,6 @@ static void take_next_batch(struct replica *r, nsec_t now)
 		r->collect.asked[r->collect.n_asked++].file = r->collect.after;
 	}
 	r->collect.due = now + (r->collect.after == 0 ? COLLECT_PAUSE : COLLECT_EVERY);
-	if (r->collect.after == 0 && PLANTED(REPLICA_BUG_WALKS_ONCE))
-		r->collect.due = NSEC_NEVER;
 }
 
 nsec_t collect_tick(struct replica *r, nsec_t now)

@@ -138,8 +138,6 @@ static bool lies_here(const struct replica *r, const struct tidy *t, const struc
  * move that has filled this disk goes on only when what a newer map has elsewhere is gone. */
 static bool may_drop(const struct tidy *t, const struct file_state *f)
 {
-	if (PLANTED(REPLICA_BUG_DROPS_COUNTED))
-		return !f->gone && f->exists;
 	return !f->gone && f->exists && f->rec.seal == t->seal && f->rec.map == t->map &&
 	       (!t->held || f->only_written);
 }
@@ -202,7 +200,7 @@ static bool look(struct replica *r, struct tidy *t, const struct map *now, const
 	if (!store_next_block(r->store, t->file, t->next, &block, &b))
 		return false;
 	t->next = block + 1;
-	if (!lies_here(r, t, now, block) && !PLANTED(REPLICA_BUG_KEEPS_LEFT)) {
+	if (!lies_here(r, t, now, block)) {
 		if (lies_here(r, t, newest, block) || block_find(r->tidy.file, block) != NULL)
 			t->more = true;
 		else

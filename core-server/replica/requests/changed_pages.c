@@ -139,7 +139,7 @@ void replica_changed_pages(struct replica *r, const struct msg *m)
 		return;
 	if (check_file(q->file) && check_block(0, q->block_shift) && q->first <= q->last &&
 	    q->first < BLOCK_LOG && q->max > 0 && q->at != 0 && q->at != STAMP_ABSENT)
-		status = replica_admit(r, q->file, q->map, EPOCH_ANY, false, &f);
+		status = replica_admit(r, q->file, q->map, EPOCH_ANY, &f);
 	if (status == STATUS_OK && !file_complete(r, f))
 		status = STATUS_UNKNOWN;
 	s.f = f;

@@ -22,7 +22,7 @@ static void answer(struct replica *r, struct origin to, file_id_t file, uint64_t
 static void keep_closed(struct replica *r, struct file_state *f, uint64_t block)
 {
 	struct store_block tip = block_tip(r, f, block);
-	uint64_t counts = closed_of(&f->rec, block, &tip);
+	uint64_t counts = store_closed_of(&f->rec, block, &tip);
 	struct change *c;
 
 	if (counts <= tip.closed)
@@ -63,7 +63,7 @@ void replica_close(struct replica *r, const struct msg *m)
 
 	if (check_file(q->file) && q->epoch != 0 && q->complete <= 1 &&
 	    check_exceptions(q->exceptions))
-		s = replica_admit(r, q->file, q->map, q->epoch, false, &f);
+		s = replica_admit(r, q->file, q->map, q->epoch, &f);
 	if (s == STATUS_OK && q->epoch != f->rec.seal)
 		s = STATUS_MOVED;
 	if (s == STATUS_OK && (q->exceptions.len / 8 > r->config.exceptions_max ||

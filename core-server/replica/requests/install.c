@@ -92,17 +92,16 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 {
 	const struct msg_install *i = &m->install;
 	struct store_block tip = block_tip(r, f, i->block);
-	struct rank now = {closed_of(&f->rec, i->block, &tip), tip.version};
+	struct rank now = {store_closed_of(&f->rec, i->block, &tip), tip.version};
 	struct rank sent = {i->step ? now.closed : i->closed, i->version};
 	struct change *last = newest_change(f, i->block);
-	bool blind = PLANTED(REPLICA_BUG_INSTALL_BLIND);
 
 	if (tip.damaged && !tip.partial && !is_whole(i))
 		return STATUS_BAD_PAGE;
 	if (block_broken(f, i->block))
 		return STATUS_BUSY;
-	if (blind || (version_eq(now.version, i->old) && now.closed == i->old_closed)) {
-		if (!blind && rank_cmp(sent, now) < 0)
+	if (version_eq(now.version, i->old) && now.closed == i->old_closed) {
+		if (rank_cmp(sent, now) < 0)
 			return STATUS_AHEAD;
 		if (r->n_changes >= CHANGES_MAX)
 			return STATUS_BUSY;
@@ -171,7 +170,7 @@ void replica_install(struct replica *r, const struct msg *m)
 	enum status s = STATUS_INVALID;
 
 	if (check_install(m))
-		s = replica_admit(r, i->file, i->map, i->epoch, false, &f);
+		s = replica_admit(r, i->file, i->map, i->epoch, &f);
 	if (s == STATUS_OK && (i->stamped || i->mend) && !replica_knows_stamps(r))
 		s = STATUS_FENCED;
 	if (s == STATUS_OK)

@@ -46,7 +46,7 @@ static void put_entry(struct list *l, uint64_t block, const struct store_block *
 	put_u64le(p, block);
 	put_u64le(p + 8, b->version.epoch);
 	put_u64le(p + 16, b->version.n);
-	put_u64le(p + 24, closed_of(l->rec, block, b));
+	put_u64le(p + 24, store_closed_of(l->rec, block, b));
 	p[32] = b->holes ? LIST_HOLES : 0;
 	put_u32le(p + 33, b->pages);
 	if (b->damaged)
@@ -177,7 +177,7 @@ void replica_list(struct replica *r, const struct msg *m)
 
 	l.max = MIN(q->max, (uint32_t)LIST_ENTRIES_MAX);
 	if (check_list(q))
-		s = replica_admit(r, q->file, q->map, q->epoch, false, &f);
+		s = replica_admit(r, q->file, q->map, q->epoch, &f);
 	if (s == STATUS_OK && !file_complete(r, f))
 		s = STATUS_UNKNOWN;
 	if (s == STATUS_OK && q->what == LIST_NEWER)
@@ -186,7 +186,7 @@ void replica_list(struct replica *r, const struct msg *m)
 	if (s != STATUS_INVALID && s != STATUS_DISK) {
 		rec = durable_record(r, q->file);
 		reply->seal = rec.seal;
-		reply->closed = PLANTED(REPLICA_BUG_NO_CLOSED) ? 0 : rec.closed;
+		reply->closed = rec.closed;
 	}
 	reply->status = (uint16_t)s;
 	if (s == STATUS_OK || s == STATUS_UNKNOWN) {

@@ -220,7 +220,7 @@ void replica_pins(struct replica *r, const struct msg *m)
 	enum status s = STATUS_INVALID;
 
 	if (check_file(q->file) && q->epoch != 0 && q->stamped <= STAMP_CLONE && pins_valid(q->pins))
-		s = replica_admit(r, q->file, q->map, q->epoch, false, &f);
+		s = replica_admit(r, q->file, q->map, q->epoch, &f);
 	if (s == STATUS_OK && !replica_knows_stamps(r))
 		s = STATUS_FENCED;
 	if (s == STATUS_OK)

@@ -81,7 +81,7 @@ static enum status judge_result(struct read_state *s)
 		scrub_note_bad(r, s->rd.file, s->rd.block, s->rd.bad_page, s->rd.bad);
 	if (status != STATUS_OK && status != STATUS_NOT_FOUND)
 		return status;
-	if (replica_fenced(r) && !PLANTED(REPLICA_BUG_SERVES_FENCED))
+	if (replica_fenced(r))
 		return STATUS_FENCED;
 	f = file_get(r, s->rd.file);
 	if (f == NULL)
@@ -180,8 +180,7 @@ void replica_read(struct replica *r, const struct msg *m)
 	}
 	s = read_new(r, m);
 	if (check_read(m))
-		status = replica_admit(r, q->file, q->map, s->epoch,
-		                       PLANTED(REPLICA_BUG_SERVES_FENCED), &f);
+		status = replica_admit(r, q->file, q->map, s->epoch, &f);
 	if (status == STATUS_OK && s->repair && s->rd.sums_only)
 		f->copied_behind = s->rd.background;
 	if (status == STATUS_OK && !file_complete(r, f) && !s->repair)

@@ -32,7 +32,7 @@ static void answer(struct replica *r, struct file_state *f, file_id_t file, stru
 	*reply = (struct msg_seal_reply){.status = (uint16_t)s, .file = file, .epoch = epoch};
 	if (s != STATUS_INVALID && s != STATUS_DISK && file_durable(r, file, &rec)) {
 		reply->seal = rec.seal;
-		reply->closed = PLANTED(REPLICA_BUG_NO_CLOSED) ? 0 : rec.closed;
+		reply->closed = rec.closed;
 	}
 	if (f != NULL) {
 		reply->complete = file_complete(r, f);
@@ -61,7 +61,7 @@ void replica_seal_progress(struct replica *r, struct file_state *f, int result)
 
 	if (f->seal_waits == NULL)
 		return;
-	if (failed == STATUS_OK && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL)) {
+	if (failed == STATUS_OK) {
 		if (f->older > 0)
 			return;
 		if (f->seal_durable < f->rec.seal) {
@@ -113,7 +113,7 @@ void replica_seal(struct replica *r, const struct msg *m)
 	enum status s = STATUS_INVALID;
 
 	if (check_file(q->file) && q->epoch != 0)
-		s = replica_admit(r, q->file, q->map, q->epoch, false, &f);
+		s = replica_admit(r, q->file, q->map, q->epoch, &f);
 	if (s == STATUS_OK && (f->n_seal_waits >= SEAL_WAITS_MAX || r->n_changes >= CHANGES_MAX))
 		s = STATUS_BUSY;
 	if (s != STATUS_OK) {

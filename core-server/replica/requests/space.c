@@ -89,8 +89,6 @@ static void compare(struct replica *r, struct peer *p, const struct msg_space *t
 {
 	uint64_t held = told->unused + MIN(told->paid, UINT64_MAX - told->unused);
 
-	if (PLANTED(REPLICA_BUG_KEEPS_GRANTS))
-		return;
 	if (held < p->granted)
 		give_up(r, p, p->granted - held);
 	p->granted += take(&p->old, held - p->granted);
@@ -110,8 +108,7 @@ static void decide(struct replica *r, struct peer *p, nsec_t now)
 		return;
 	p->last_grant = store_grant(r->store, p->want);
 	p->granted += p->last_grant;
-	p->undecided = p->last_grant == 0 && store_makes_room(r->store, &p->patience) &&
-	               !PLANTED(REPLICA_BUG_FULL_EARLY);
+	p->undecided = p->last_grant == 0 && store_makes_room(r->store, &p->patience);
 }
 
 static bool may_promise(const struct replica *r)
@@ -215,7 +212,7 @@ static nsec_t give_up_untold(struct replica *r, struct peer *p, nsec_t now)
 {
 	nsec_t due = p->told + UNTOLD_MAX;
 
-	if (p->granted == 0 || PLANTED(REPLICA_BUG_KEEPS_GRANTS))
+	if (p->granted == 0)
 		return NSEC_NEVER;
 	if (now < due)
 		return due;

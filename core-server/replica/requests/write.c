@@ -25,9 +25,6 @@ void replica_answer_write(struct replica *r, struct origin to, enum msg_type typ
 
 	if (s != STATUS_INVALID && s != STATUS_DISK)
 		d = block_durable(r, file, block);
-	if (s == STATUS_OK && PLANTED(REPLICA_BUG_DUP_ACKED_EARLY) &&
-	    version_cmp(d.block.version, asked) < 0)
-		d.block.version = asked;
 	*reply = (struct msg_write_reply){
 		.status = (uint16_t)s,
 		.file = file,
@@ -112,8 +109,6 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 	if (version_cmp(w->version, durable) <= 0)
 		return STATUS_OK;
 	if (version_cmp(w->version, cur) <= 0) {
-		if (PLANTED(REPLICA_BUG_DUP_ACKED_EARLY))
-			return STATUS_OK;
 		c = find_on_its_way(f, w->block, w->version);
 		if (c != NULL)
 			c->from = origin_of(m);
@@ -121,7 +116,7 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 	}
 	if (block_broken(f, w->block))
 		return STATUS_BUSY;
-	if (version_cmp(cur, w->prev) < 0 && !PLANTED(REPLICA_BUG_GAP_ACCEPTED))
+	if (version_cmp(cur, w->prev) < 0)
 		return STATUS_GAP;
 	if (version_cmp(cur, w->prev) > 0)
 		return STATUS_AHEAD;
@@ -140,7 +135,7 @@ void replica_write(struct replica *r, const struct msg *m)
 	enum status s = STATUS_INVALID;
 
 	if (check_write(m))
-		s = replica_admit(r, w->file, w->map, w->epoch, false, &f);
+		s = replica_admit(r, w->file, w->map, w->epoch, &f);
 	if (s == STATUS_OK && !file_complete(r, f))
 		s = STATUS_UNKNOWN;
 	if (s == STATUS_OK && w->stamped && !replica_knows_stamps(r))
@@ -168,9 +163,9 @@ void replica_write_done(struct change *c)
 
 	if (s == STATUS_OK) {
 		file_seal_stored(f, c->epoch);
-		if (install && (!c->req.step || PLANTED(REPLICA_BUG_STEP_ENDS_EXCEPTION)))
+		if (install && !c->req.step)
 			file_end_exception(f, c->req.block);
-		if (c->epoch < f->rec.seal && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL))
+		if (c->epoch < f->rec.seal)
 			s = replica_refuse(r, STATUS_SEALED);
 	} else if (s == STATUS_GAP && install) {
 		s = STATUS_MOVED;

@@ -76,7 +76,7 @@ static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t 
 	const uint64_t incarnation = r->catalog ? incarnation_of(session_id(r->catalog)) : 0;
 
 	return incarnation > 1 && incarnation_of(file) < incarnation &&
-	       epoch < incarnation_first_epoch(incarnation) && !PLANTED(REPLICA_BUG_OLD_LEASES);
+	       epoch < incarnation_first_epoch(incarnation);
 }
 
 nsec_t replica_walk_end(const struct replica *r)
@@ -91,10 +91,10 @@ bool replica_is_past(const struct replica *r, nsec_t end)
 
 bool replica_knows_stamps(const struct replica *r)
 {
-	return r->env->levels.cluster >= LEVEL_SNAPSHOTS || PLANTED(REPLICA_BUG_STAMPS_TOO_EARLY);
+	return r->env->levels.cluster >= LEVEL_SNAPSHOTS;
 }
 
-enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch, bool serves_fenced,
+enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
                           struct file_state **out)
 {
 	struct file_state *f;
@@ -103,7 +103,7 @@ enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint6
 	*out = NULL;
 	if (r->disk_failed)
 		return STATUS_DISK;
-	if (replica_fenced(r) && !serves_fenced && !PLANTED(REPLICA_BUG_WRITES_FENCED))
+	if (replica_fenced(r))
 		return STATUS_FENCED;
 	if (is_of_old_catalog(r, file, epoch))
 		return STATUS_FENCED;

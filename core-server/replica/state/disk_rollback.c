@@ -48,7 +48,7 @@ void doubt_load(struct replica *r)
 
 bool file_is_older(const struct replica *r, file_id_t file)
 {
-	return (PLANTED(REPLICA_BUG_PROJECTS_NEWER) ? file : file_order(file)) <= r->complete_from;
+	return file_order(file) <= r->complete_from;
 }
 
 void doubt_start(struct replica *r, uint64_t complete_from)

@@ -116,16 +116,13 @@ void file_put_idle(struct replica *r, struct file_state *used)
 
 bool file_complete(const struct replica *r, const struct file_state *f)
 {
-	if (PLANTED(REPLICA_BUG_BLANK_COUNTS))
-		return true;
 	return f->exists ? f->rec.complete : !f->moved_here && !file_is_older(r, f->file);
 }
 
 /* Trap A19: a restore may give the file an earlier place, and the numbers of its moves then come again. */
 bool file_placement_is_old(const struct file_state *f, uint64_t map)
 {
-	if ((uint32_t)map >> INCARNATION_MAPS_SHIFT > (uint32_t)f->rec.map >> INCARNATION_MAPS_SHIFT &&
-	    !PLANTED(REPLICA_BUG_OLD_MOVES))
+	if ((uint32_t)map >> INCARNATION_MAPS_SHIFT > (uint32_t)f->rec.map >> INCARNATION_MAPS_SHIFT)
 		return false;
 	return f->rec.map != 0 && f->rec.map != map && !placement_later(f->rec.map, map);
 }
@@ -276,8 +273,7 @@ void file_deleted(struct file_state *f, bool may_return)
 
 bool block_may_lag(const struct file_state *f, uint64_t block, struct version version, uint64_t epoch)
 {
-	return version.epoch < epoch && store_is_exception(&f->rec, block) &&
-	       !PLANTED(REPLICA_BUG_EXCEPTION_SERVES);
+	return version.epoch < epoch && store_is_exception(&f->rec, block);
 }
 
 struct block_state *block_find(const struct file_state *f, uint64_t block)
@@ -314,11 +310,6 @@ struct store_block block_tip(const struct replica *r, const struct file_state *f
 	return tip;
 }
 
-uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
-{
-	return PLANTED(REPLICA_BUG_NO_CLOSED) ? 0 : store_closed_of(rec, block, b);
-}
-
 struct durable block_durable(const struct replica *r, file_id_t file, uint64_t block)
 {
 	struct durable d = {0};
@@ -327,7 +318,7 @@ struct durable block_durable(const struct replica *r, file_id_t file, uint64_t b
 	if (!store_get_block(r->store, file, block, &d.block))
 		d.block = (struct store_block){.version = VERSION_NONE};
 	(void)file_durable(r, file, &rec);
-	d.closed = closed_of(&rec, block, &d.block);
+	d.closed = store_closed_of(&rec, block, &d.block);
 	d.seal = rec.seal;
 	return d;
 }

@@ -220,11 +220,6 @@ static void on_home_synced(struct disk_req *io)
 	struct checkpoint *c = s->checkpoints.running;
 
 	c->syncing = false;
-	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED)) {
-		c->syncing = true;
-		store_io(s, io, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
-		return;
-	}
 	if (io->result < 0)
 		store_fail(s, io->result, "a sync of the data file failed: %s; what it covered may be "
 		           "lost, so this disk is out of service: replace it and format anew",
@@ -291,11 +286,6 @@ static void index_step(struct checkpoint *c)
 	}
 	c->phase = PHASE_COMMIT;
 	kv_commit_start(s->kv, on_index_committed, s);
-	if (PLANTED(STORE_BUG_EARLY_CUT) && c->indexed) {
-		kv_commit_forget(s->kv);
-		c->phase = PHASE_INDEX;
-		store_kick(s);
-	}
 }
 
 /* --- the format: a transaction of its own, since the first write after a snapshot waits for it --- */
@@ -456,7 +446,7 @@ static void advance(struct store *s)
 		c->syncing = true;
 		store_io(s, &c->sync, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
 	}
-	/* The kv is busy while the index grows, or if STORE_BUG_EARLY_CUT left a commit behind. */
+	/* The kv is busy while the index grows. */
 	if (c->phase == PHASE_INDEX && !c->indexed && !kv_committing(s->kv) &&
 	    s->checkpoints.raise != RAISE_WRITING)
 		index_step(c);

@@ -142,6 +142,6 @@ void store_io_durable(struct store *s, struct disk_req *r, struct disk_file *f, 
                       size_t len, void (*done)(struct disk_req *))
 {
 	*r = io_of(s, DISK_WRITE, f, off, p, len, done);
-	r->durable = !PLANTED(STORE_BUG_RECORD_UNSYNCED);
+	r->durable = true;
 	disk_submit(s->disk, r);
 }

@@ -52,9 +52,7 @@ static uint32_t give_up_place(struct store *s, struct blk *b, uint32_t page, uin
 	struct leaf *l = index_leaf(s, b, page / LEAF_PAGES, true);
 	const unsigned i = page % LEAF_PAGES;
 
-	if (PLANTED(STORE_BUG_REPLAY_DECIDES) && l && loc_real(l->loc[i]))
-		loc = l->loc[i];
-	if (!l || l->loc[i] != loc || PLANTED(STORE_BUG_PLACE_SHARED))
+	if (!l || l->loc[i] != loc)
 		return loc;
 	drop_overlay(s, l, i);
 	b->pages -= (uint32_t)(l->present >> i & 1);
@@ -174,7 +172,7 @@ static void apply_block(struct store *s, const struct change *c, struct jbuf *bu
 	if (c->repairs && (b->damaged || c->stamped))
 		retained_forget(s, b);
 	b->stamped |= c->stamped;
-	b->clone |= c->clone && !PLANTED(STORE_BUG_CLONE_UNMARKED);
+	b->clone |= c->clone;
 	if (c->repairs && b->damaged) {
 		b->damaged = false;
 		for (unsigned i = 0; i < b->leaves_n; i++)

@@ -197,7 +197,7 @@ static uint64_t pin_up_to(const struct store_pins *pins, uint64_t keep)
 /* True of all pages that are retained up to that epoch. Trap S4: the sender knew nothing of later snapshots. */
 static bool stays(const struct store_pins *pins, uint64_t keep)
 {
-	return (keep >= pins->epoch && !PLANTED(STORE_BUG_NO_HORIZON)) || pin_up_to(pins, keep) == keep;
+	return keep >= pins->epoch || pin_up_to(pins, keep) == keep;
 }
 
 const struct store_pins *index_pins(struct store *s, struct file *f)

@@ -192,8 +192,6 @@ static void settle(struct store *s, const struct moves *m)
 {
 	commit_all(s, &m->gone, false);
 	commit_all(s, &m->come, true);
-	if (PLANTED(STORE_BUG_FREES_RETAINED))
-		commit_all(s, &m->gone, false);
 	for (size_t i = 0; i < m->gone.n; i++) {
 		for (uint32_t p = 0; p < m->gone.v[i].pages; p++) {
 			if (space_committed(s, m->gone.v[i].loc + p))

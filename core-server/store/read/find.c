@@ -57,8 +57,6 @@ static void view_epoch(struct store *s, struct blk *b, struct store_read *r, str
 		if (v->missing != missing && (!r->next || id.keep < r->next))
 			r->next = id.keep;
 	}
-	if (PLANTED(STORE_BUG_LIVE_INSTEAD))
-		take(v, index_leaf(s, b, v->leaf, false), STAMP_ABSENT, 0);
 }
 
 static void view(struct store *s, struct blk *b, struct store_read *r, struct view *v)

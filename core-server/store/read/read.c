@@ -49,7 +49,7 @@ static void verify(struct reading *rd)
 {
 	struct store_read *r = rd->r;
 
-	if (r->unchecked || PLANTED(STORE_BUG_READ_BLIND))
+	if (r->unchecked)
 		return;
 	for (uint32_t k = 0; k < r->present_pages && !r->sums_only; k++) {
 		const uint8_t *p = slice_data(r->data) + (size_t)k * PAGE_BYTES;
@@ -140,8 +140,6 @@ static void note_unreadable(struct reading *rd)
 		if (io->result >= 0)
 			continue;
 		r->result = io->result == -ENOMEM ? -EAGAIN : ERR_CORRUPT;
-		if (PLANTED(STORE_BUG_SECTOR_FINAL))
-			r->result = io->result;
 		note_bad(rd, (size_t)((uint8_t *)io->iov[0].p - r->data.buf->data) / PAGE_BYTES);
 		TRACE("store.unreadable file block page rc", r->file, r->block, r->bad_page, -io->result);
 	}

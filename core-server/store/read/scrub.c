@@ -49,10 +49,8 @@ static bool disk_is_shared(const struct store *s, nsec_t now)
 
 static nsec_t rest_after(const struct scrub *sc, nsec_t now)
 {
-	if (!disk_is_shared(sc->store, now) || PLANTED(STORE_BUG_SCRUB_RESTLESS))
+	if (!disk_is_shared(sc->store, now))
 		return 0;
-	if (PLANTED(STORE_BUG_SCRUB_STARVES))
-		return USED_LATELY;
 	return MIN(REST_TIMES * (now - sc->began), REST_MAX);
 }
 

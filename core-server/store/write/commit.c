@@ -276,10 +276,6 @@ static void on_synced(struct disk_req *io)
 	struct store *s = io->owner;
 	struct batch *b = &s->writes.batch;
 
-	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED) && !s->failed) {
-		store_io(s, io, DISK_SYNC, io->file, 0, NULL, 0, on_synced);
-		return;
-	}
 	if (io->result < 0)
 		store_fail(s, io->result, "%s the %s file failed: %s; what it covered may be "
 		           "lost, so this disk is out of service: replace it and format anew",
@@ -301,8 +297,6 @@ static void part_written(struct store *s)
 		end_batch(s);
 		return;
 	}
-	if (PLANTED(STORE_BUG_NO_DATA_SYNC))
-		b->data = false;
 	b->left = 1 + b->data;
 	if (b->data)
 		store_io(s, &b->data_sync, DISK_SYNC, s->data, 0, NULL, 0, on_synced);

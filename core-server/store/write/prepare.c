@@ -213,7 +213,7 @@ static int fetch_old(struct op *op, struct old_page *o)
 	l = index_leaf(s, b, o->page / LEAF_PAGES, false);
 	if (b->damaged)
 		return ERR_CORRUPT;
-	if (o->page * PAGE_BYTES < op->req->inherited && !leaf_stamp(l, i) && !PLANTED(STORE_BUG_CLONE_FILLS))
+	if (o->page * PAGE_BYTES < op->req->inherited && !leaf_stamp(l, i))
 		return -EINVAL; /* trap S20: the rest of the page is its base's */
 	if (!l || !(l->present >> i & 1)) {
 		memset(o->mem, 0, PAGE_BYTES);
@@ -266,8 +266,7 @@ static int check_sums(struct op *op)
 		     p++, k++) {
 			uint64_t sum = page_sum(c->file, c->block, p, op->src[k]);
 
-			if (c->sums[k] && c->sums[k] != sum && !old_mem(op, p) &&
-			    !PLANTED(STORE_BUG_SUMS_UNCHECKED)) {
+			if (c->sums[k] && c->sums[k] != sum && !old_mem(op, p)) {
 				op->req->bad_page = p;
 				op->req->bad_given = true;
 				return ERR_CORRUPT;
@@ -339,23 +338,6 @@ static void write_extent(struct op *op, struct data_write *w, unsigned k, uint32
 	disk_submit(op->store->disk, io);
 }
 
-/* The planted bug IN_PLACE: over the committed pages themselves. */
-static uint32_t place_of(struct op *op, uint32_t page, uint32_t want, uint32_t *loc)
-{
-	struct leaf *l = index_leaf(op->store, op->blk, page / LEAF_PAGES, false);
-
-	if (PLANTED(STORE_BUG_IN_PLACE) && l && !op->blk->inflight &&
-	    l->present >> (page % LEAF_PAGES) & 1 && loc_real(l->loc[page % LEAF_PAGES])) {
-		*loc = l->loc[page % LEAF_PAGES];
-		op->reserved--;
-		space_unreserve(op->store, 1);
-		return 1;
-	}
-	want = space_alloc(op->store, want, loc);
-	op->reserved -= want;
-	return want;
-}
-
 static void write_large(struct op *op)
 {
 	struct change *c = &op->c;
@@ -373,9 +355,10 @@ static void write_large(struct op *op)
 			continue;
 		}
 		while (left) {
-			uint32_t loc, n = place_of(op, page, left, &loc);
+			uint32_t loc, n = space_alloc(op->store, left, &loc);
 
 			CHECK(n > 0); /* it was reserved */
+			op->reserved -= n;
 			add_run(c, RUN_EXTENT, page, n, loc);
 			page += n;
 			left -= n;
@@ -430,8 +413,7 @@ static void on_old_read(struct disk_req *io)
 	guard_end(op->store, &o->guard);
 	if (io->result == -ENOMEM) {
 		op->result = -ENOMEM;
-	} else if (io->result < 0 || (page_sum(op->c.file, op->c.block, o->page, o->mem) != o->sum &&
-	                              !PLANTED(STORE_BUG_MERGE_BLIND))) {
+	} else if (io->result < 0 || page_sum(op->c.file, op->c.block, o->page, o->mem) != o->sum) {
 		op->result = ERR_CORRUPT;
 		op->req->bad_page = o->page;
 	}
@@ -484,8 +466,7 @@ static uint64_t pages_needed(struct op *op)
  * They get half of the reserve, so that no number of them stops the others. */
 static bool may_use_reserve(const struct op *op, uint64_t pages)
 {
-	if (op->c.op == STORE_WRITE && op->req->zero && space_leaves_half_reserve(op->store, pages) &&
-	    !PLANTED(STORE_BUG_ZEROS_WAIT))
+	if (op->c.op == STORE_WRITE && op->req->zero && space_leaves_half_reserve(op->store, pages))
 		return true;
 	return op->c.op == STORE_INSTALL || op->c.block == BLOCK_ATTR;
 }
@@ -584,10 +565,7 @@ static void prepare_history(struct op *op)
 		rc = retain_shape_mend(op);
 	else
 		retain_shape_prune(op);
-	if (!rc && op->c.op == STORE_PRUNE && PLANTED(STORE_BUG_PRUNE_RESERVES)) {
-		rc = space_reserve(op->store, 1, false, 0) ? 0 : -ENOSPC;
-		op->reserved = !rc;
-	} else if (!rc) {
+	if (!rc) {
 		rc = space_reserve(op->store, op->c.data_pages, true, 0) ? 0 : -ENOSPC;
 		op->reserved = rc ? 0 : op->c.data_pages;
 	}
@@ -600,7 +578,7 @@ static bool lacks_stamps(const struct op *op)
 {
 	const struct op *last = op->blk->inflight ? op->blk->inflight->bprev : NULL;
 
-	if (op->c.stamped || !op->c.shift || PLANTED(STORE_BUG_UNSTAMPED_TAKEN))
+	if (op->c.stamped || !op->c.shift)
 		return false;
 	return last && last->c.shift ? last->c.stamped : op->blk->stamped;
 }
@@ -657,7 +635,7 @@ static void note_damage(struct op *op)
 	if (op->c.op != STORE_INSTALL || !op->c.stamped)
 		return;
 	op->c.repairs = op->whole && op->blk->damaged;
-	op->c.partial = op->c.step && (op->blk->damaged || op->blk->partial) && !PLANTED(STORE_BUG_STEP_MENDS);
+	op->c.partial = op->c.step && (op->blk->damaged || op->blk->partial);
 }
 
 void prepare_start(struct op *op)

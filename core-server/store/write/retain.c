@@ -77,7 +77,7 @@ static enum run_kind kind_of(const struct leaf *l, unsigned i)
 {
 	if (!l || !(l->present >> i & 1))
 		return RUN_ZERO;
-	if (leaf_memory(l, i) && !(PLANTED(STORE_BUG_NOT_RELOGGED) && loc_real(l->loc[i])))
+	if (leaf_memory(l, i))
 		return RUN_JOURNAL;
 	return l->loc[i] == LOC_LOST ? RUN_LOST : RUN_MOVED;
 }
@@ -89,7 +89,7 @@ static enum run_kind retain_page(struct op *op, struct builder *b, uint32_t page
 	const unsigned i = page % LEAF_PAGES;
 	const uint64_t keep = op->req->keep;
 	const enum run_kind kind = kind_of(l, i);
-	const bool to_read = small && kind == RUN_MOVED && relog_pays(l, i) && !PLANTED(STORE_BUG_PLACE_SHARED);
+	const bool to_read = small && kind == RUN_MOVED && relog_pays(l, i);
 
 	if (leaf_stamp(l, i) >= keep || stamp <= keep || replaced_already(op->blk, page))
 		return RUN_ZERO;
@@ -132,8 +132,6 @@ struct retain_need retain_decide(struct op *op)
 		retain_fini(op);
 	else if (!need.checkpoint)
 		relog_begin(op, relogged);
-	if (PLANTED(STORE_BUG_RETAINS_FREELY))
-		need.more = need.traded = 0;
 	return need;
 }
 

@@ -175,7 +175,7 @@ void submit_pump(struct store *s)
 /* No record that 0.2.0 would misread is written before it refuses the store (trap L11). */
 static bool waits_for_format(struct op *op)
 {
-	const bool stamps = (op->c.stamped || op->c.op == STORE_PINS) && !PLANTED(STORE_BUG_FORMAT_STAYS);
+	const bool stamps = op->c.stamped || op->c.op == STORE_PINS;
 
 	if (!stamps && !(op->blk && op->c.block == BLOCK_LOG))
 		return false;

@@ -50,13 +50,11 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 	bool recover = i->flags & (INO_UNCLEAN | INO_RECOVER) || (above > i->epoch && !successor);
 
 	CHECK(i->holder == 0 || i->holder == c->session.id);
-	if (!(recover && PLANTED(CATALOG_BUG_EPOCH_KEPT) && i->epoch > 0))
-		i->epoch = MAX(i->epoch, above) + 1;
+	i->epoch = MAX(i->epoch, above) + 1;
 	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_UNWRITTEN);
 	if (recover)
 		i->flags |= INO_RECOVER;
-	else if (catalog_level(c) >= LEVEL_ONE_COPY && refill_wanted(c, i) &&
-	         !PLANTED(CATALOG_BUG_REPAIRER_WRITES))
+	else if (catalog_level(c) >= LEVEL_ONE_COPY && refill_wanted(c, i))
 		i->flags |= INO_UNWRITTEN; /* until uses_note() hears of a write */
 	if (i->sharing & SHARING_SNAPSHOT && !recover)
 		i->flags |= INO_UNWRITTEN;
@@ -199,7 +197,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	if (!op->clean)
 		refill_keep(c, &i); /* the holder knew less about new disks than the catalog does */
 	refill_carry(c, &i, &stale);
-	if (op->clean || !inode_pinned(c, &i) || PLANTED(CATALOG_BUG_UNCLEAN_MAP)) /* trap S11 */
+	if (op->clean || !inode_pinned(c, &i)) /* trap S11 */
 		inode_set_stale(c, &i, &stale);
 	stale_fini(&stale);
 	i.flags &= (uint16_t)~INO_UNWRITTEN;
@@ -275,7 +273,7 @@ static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg
 	if (op->role == RECLAIM_ANY || !uses_known(c))
 		return taken;
 	return uses_fence(i, c->session.server, ended, writer) || (taken && locks_passed_on(c, op)) ||
-	       ((writer || PLANTED(CATALOG_BUG_READERS_FENCED)) && locks_of_others(c, op));
+	       (writer && locks_of_others(c, op));
 }
 
 enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
@@ -298,8 +296,6 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	log_tell(c, &i, &reply->m.r_lease);
 	ended = server_load(c, c->session.server, &server) ?
 		ended_at(&server, op->old_session, i.lost_by, &exclusive) : 0;
-	if (PLANTED(CATALOG_BUG_LAST_SESSION) && server.ended[0].id != op->old_session)
-		ended = 0;
 	if (ended == 0 || is_fenced(c, &i, op, ended))
 		return STATUS_LOST;
 	/* An unclean file belongs to some dead holder. If our own server was granted it since, its epoch is

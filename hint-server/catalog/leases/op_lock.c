@@ -126,11 +126,11 @@ static bool is_lock(const struct catalog_lock *l)
 static bool claim_refused(struct catalog *c, const struct inode *i, const struct catalog_lock *want,
                           bool reader)
 {
-	const bool writer = !reader || PLANTED(CATALOG_BUG_READERS_FENCED);
+	const bool writer = !reader;
 	bool refused = left_passed_on(c, i, want, writer);
 	struct lock_table t;
 
-	if (refused || !writer || !uses_known(c) || PLANTED(CATALOG_BUG_LOCKS_UNSEEN))
+	if (refused || !writer || !uses_known(c))
 		return refused;
 	if (want->flavour == LOCK_MARKER && !left_has(c, i->ino, want))
 		return marker_lost_elsewhere(c, i->ino, want); /* it shares the file, or was not missed yet */
@@ -249,7 +249,7 @@ bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op)
 	for (unsigned k = 0; k < t.n && !any; k++)
 		any = is_lock(&t.lock[k]) && !is_reclaimers(&t.lock[k], op);
 	lock_table_fini(&t);
-	return any && !PLANTED(CATALOG_BUG_LOCKS_UNSEEN);
+	return any;
 }
 
 static bool is_covered(const struct lock_table *t, const struct catalog_lock *l)
@@ -275,7 +275,7 @@ bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op)
 		passed = l.flavour != LOCK_MARKER && !is_covered(&t, &l);
 	}
 	lock_table_fini(&t);
-	return passed && !PLANTED(CATALOG_BUG_CONFLICTS_UNSEEN);
+	return passed;
 }
 
 /* Its client has claimed all of it at another server. */

@@ -31,9 +31,8 @@ static bool depends_on_turn(const struct msg *m)
 	const struct msg_op_lock *l = &m->op_lock; /* q_getlk has the same fields */
 
 	if (m->type == MSG_TYPE_op_reclaim)
-		return !PLANTED(CATALOG_BUG_RECLAIMS_IN_TURN);
-	if ((m->type != MSG_TYPE_op_lock && m->type != MSG_TYPE_q_getlk) || l->type == F_UNLCK ||
-	    PLANTED(CATALOG_BUG_TURN_UNSEEN))
+		return true;
+	if ((m->type != MSG_TYPE_op_lock && m->type != MSG_TYPE_q_getlk) || l->type == F_UNLCK)
 		return false;
 	return l->wait == LOCK_CLAIMS ||
 	       (l->flavour == LOCK_POSIX && l->start <= TURN_LAST && l->end >= TURN_FIRST);
@@ -60,8 +59,7 @@ static bool others_are_there(const struct lock_table *t, session_id_t s)
 {
 	for (const struct catalog_lock *l = t->lock; l && l < t->lock + t->n; l++)
 		if (l->session != s && overlaps(l, TURN_FIRST, TURN_LAST) &&
-		    (l->flavour == LOCK_TURN ||
-		     (l->flavour == LOCK_POSIX && !PLANTED(CATALOG_BUG_TURN_BESIDE_LOCKS))))
+		    (l->flavour == LOCK_TURN || l->flavour == LOCK_POSIX))
 			return true;
 	return false;
 }
@@ -76,8 +74,6 @@ static enum status begin(struct catalog *c, uint64_t ino, struct lock_table *t, 
 	(void)lock_table_set(t, &turn);
 	/* A read lock may come and go unseen, and an absent owner's write lock has to count as passed on. */
 	any_read.flavour = LOCK_POSIX;
-	if (PLANTED(CATALOG_BUG_TURN_FENCES))
-		any_read.type = F_WRLCK;
 	left_granted(c, ino, &any_read, 0);
 	return STATUS_OK;
 }

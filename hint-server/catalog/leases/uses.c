@@ -28,10 +28,8 @@ static void mark(const struct catalog *c, uint32_t *by, uint64_t *index, uint64_
 
 void uses_note(struct catalog *c, struct inode *i, enum file_use use)
 {
-	if (!uses_known(c) || PLANTED(CATALOG_BUG_LOOKS_FENCE))
+	if (!uses_known(c))
 		use = USE_WRITE;
-	else if (PLANTED(use == USE_WRITE ? CATALOG_BUG_WRITES_UNSEEN : CATALOG_BUG_READS_UNSEEN))
-		use = USE_LOOK;
 	mark(c, &i->taken_by, &i->taken_index, &i->other_index);
 	if (use == USE_LOOK)
 		return;
@@ -39,7 +37,7 @@ void uses_note(struct catalog *c, struct inode *i, enum file_use use)
 	if (use == USE_WRITE) {
 		mark(c, &i->wrote_by, &i->wrote_index, &i->wrote_other);
 		i->flags &= (uint16_t)~INO_UNWRITTEN;
-		i->same = PLANTED(CATALOG_BUG_CLONE_UNNOTED) ? i->same : 0;
+		i->same = 0;
 	}
 	i->watched = 0;
 	if (uses_known(c))
@@ -63,7 +61,7 @@ bool uses_taken(const struct inode *i, server_id_t mine, uint64_t index)
 
 bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool writer)
 {
-	if (writer || PLANTED(CATALOG_BUG_READERS_FENCED))
+	if (writer)
 		return (i->used_by == mine ? i->used_other : i->used_index) > index;
 	return (i->wrote_by == mine ? i->wrote_other : i->wrote_index) > index;
 }

@@ -101,7 +101,7 @@ bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index)
 {
 	struct catalog_group g;
 
-	return find(c, i, index, &g) && g.taken_index > index && !PLANTED(CATALOG_BUG_GROUP_UNFENCED);
+	return find(c, i, index, &g) && g.taken_index > index;
 }
 
 bool catalog_group_of(struct catalog *c, uint64_t ino, struct catalog_group *out)

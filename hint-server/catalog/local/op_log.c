@@ -131,8 +131,6 @@ static enum status list(struct catalog *c, struct inode *i, unsigned home)
 	db_walk(c, &first, first.len, count_log, &logs);
 	if (logs >= GROUP_LOGS_MAX)
 		return STATUS_NO_SPACE;
-	if (g.taken_index && PLANTED(CATALOG_BUG_CONSENT_STAYS))
-		home = 0;
 	log_store(c, i, &(struct catalog_log){i->ino, g.ino, i->epoch, site, (uint8_t)home});
 	return STATUS_OK;
 }
@@ -167,7 +165,7 @@ static bool take_over(struct catalog *c, struct catalog_group *g, uint64_t ino, 
 	struct inode i;
 
 	if (!inode_load(c, ino, &i) || !catalog_log(c, ino, &log) || log.group != g->ino || !log.home ||
-	    (log.epoch != epoch && !PLANTED(CATALOG_BUG_ANY_LOG_EPOCH)) || (i.holder && i.epoch == log.epoch))
+	    log.epoch != epoch || (i.holder && i.epoch == log.epoch))
 		return false;
 	g->taken_site = log.site;
 	log.home = 0;

@@ -12,7 +12,7 @@ enum status op_orphan_gone(struct catalog *c, const struct msg *m, struct catalo
 	for (uint32_t at = 0; at < inos.len; at += 8) {
 		if (!inode_load(c, get_u64le(inos.p + at), &i) || i.nlink > 0 || i.pinning & PIN_KEPT)
 			continue;
-		if (inode_pinned(c, &i) && !PLANTED(CATALOG_BUG_PINNED_GOES)) {
+		if (inode_pinned(c, &i)) {
 			pins_keep(c, &i);
 			inode_store(c, &i);
 		} else {

@@ -51,7 +51,7 @@ bool accept_asked(struct catalog *c, uint64_t ino)
 {
 	uint64_t epoch;
 
-	return (accept_load(c, ino, &epoch) && epoch == 0) || PLANTED(CATALOG_BUG_ACCEPTS);
+	return accept_load(c, ino, &epoch) && epoch == 0;
 }
 
 void accept_done(struct catalog *c, const struct inode *i)

@@ -170,7 +170,6 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 	uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
 	const struct map *map = map_cached(c, op->map);
 	int k = replica_in(sites, op->from), t = replica_in(sites, op->move_to);
-	struct stale_map none;
 
 	if (!map || map->version < i->map || k < 0 || (t >= 0 && t != k) || op->move_to == 0 ||
 	    last == UINT32_MAX || !inode_in_use(c, i) || !inode_is(i, S_IFREG) ||
@@ -185,9 +184,4 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 		i->flags &= (uint16_t)~(INO_REFILL_0 << k); /* the flag was about a disk that it has left */
 	}
 	inode_set_map(c, i, map->version);
-	if (PLANTED(CATALOG_BUG_MOVE_UNMARKED)) {
-		stale_init(&none);
-		inode_set_stale(c, i, &none);
-		stale_fini(&none);
-	}
 }

@@ -60,8 +60,7 @@ static bool may_go_alone(struct catalog *c, const struct inode *i, const struct 
 	const uint16_t *sites = INODE_SITES(i);
 	const uint16_t site = sites[__builtin_ctz(q->alone)];
 
-	if (q->denied ||
-	    (c->policy.verdict && c->policy.verdict != site && !PLANTED(CATALOG_BUG_VERDICT_IGNORED)))
+	if (q->denied || (c->policy.verdict && c->policy.verdict != site))
 		return false;
 	/* The file would need both sites for its next recovery. */
 	for (unsigned k = 0; k < REPLICAS; k++)

@@ -85,7 +85,7 @@ static bool may_leave_one(struct catalog *c, const struct inode *i, unsigned k)
 {
 	const struct map *map = map_cached(c, i->map);
 
-	if (catalog_level(c) < LEVEL_ONE_COPY || i->flags & INO_QUORUMS || PLANTED(CATALOG_BUG_ONE_NEW_DISK))
+	if (catalog_level(c) < LEVEL_ONE_COPY || i->flags & INO_QUORUMS)
 		return false;
 	for (unsigned s = 0; map && s < map->servers; s++)
 		if (map->server[s].site == INODE_SITES(i)[k] && is_newer(c, map->server[s].id, i->ino))
@@ -207,7 +207,7 @@ static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 static bool next_older(struct catalog *c, const struct server_record *s, uint64_t *ino)
 {
 	while (db_next(c, 'i', *ino, ino)) {
-		if ((PLANTED(CATALOG_BUG_PROJECTS_NEWER) ? *ino : file_order(*ino)) <= s->complete_from)
+		if (file_order(*ino) <= s->complete_from)
 			return true;
 		*ino = MAX(*ino, project_last_id(file_project(*ino)));
 	}

@@ -85,7 +85,7 @@ static void loans_take_back(struct catalog *c, project_t number)
 	for (session_id_t s = 0; db_next2(c, 'Y', number, s, &s);) {
 		if (session_load(c, s, &open))
 			continue;
-		if ((ending_has(c, s) || has_uncounted(c, number)) && !PLANTED(CATALOG_BUG_LOAN_FORGOTTEN))
+		if (ending_has(c, s) || has_uncounted(c, number))
 			return;
 		loan_store(c, number, s, 0);
 	}
@@ -102,8 +102,7 @@ static uint64_t lend(struct catalog *c, const struct catalog_project *p, const s
 	loan_store(c, p->number, op->session, 0);
 	loans_take_back(c, p->number);
 	catalog_usage(c, p->number, &u);
-	room = quota -
-	       MIN(quota, u.pages + (PLANTED(CATALOG_BUG_LENDS_TWICE) ? 0 : catalog_lent(c, p->number)));
+	room = quota - MIN(quota, u.pages + catalog_lent(c, p->number));
 	pages = MIN(MAX(op->keep, MIN(op->want, room / LOAN_OF_ROOM)), most);
 	pages = MIN(MAX(pages, MIN(op->need, LOAN_LARGE)), room);
 	loan_store(c, p->number, op->session, pages);

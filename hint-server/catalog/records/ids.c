@@ -90,8 +90,6 @@ static void read_given(struct catalog *c)
 
 session_id_t catalog_id_owner(struct catalog *c, uint64_t ino)
 {
-	if (PLANTED(CATALOG_BUG_IDS_GONE))
-		return 0;
 	if (!c->given_known)
 		read_given(c);
 	for (size_t i = 0; i < c->givens; i++)
@@ -120,7 +118,7 @@ bool catalog_places_by_old_sites(struct catalog *c, project_t number)
 	for (const struct given *g = c->given; g < c->given + c->givens; g++) {
 		const struct map *map = file_project(g->first) == number ? map_cached(c, g->map) : NULL;
 
-		if (map && map_project_sites(map, number) & ~allowed && !PLANTED(CATALOG_BUG_OLD_IDS_UNSEEN))
+		if (map && map_project_sites(map, number) & ~allowed)
 			return true;
 	}
 	return false;

@@ -179,7 +179,7 @@ void inode_drop_link(struct catalog *c, struct inode *i, uint64_t now)
 {
 	i->nlink = inode_is(i, S_IFDIR) ? 0 : i->nlink - 1;
 	i->ctime = now;
-	if (i->nlink == 0 && !PLANTED(CATALOG_BUG_ORPHAN_UNMARKED))
+	if (i->nlink == 0)
 		mark_orphan(c, i, "");
 }
 

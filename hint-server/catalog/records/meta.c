@@ -120,10 +120,9 @@ bool meta_file_gone(struct catalog *c, uint64_t ino)
 	const struct key k = key1('i', ino);
 	struct kv_span v;
 
-	if (incarnation > 0 && incarnation < c->meta.incarnation && !PLANTED(CATALOG_BUG_YOUNG_KEPT) &&
-	    (!c->restored.open || PLANTED(CATALOG_BUG_COLLECTS_EARLY)))
+	if (incarnation > 0 && incarnation < c->meta.incarnation && !c->restored.open)
 		next = UINT64_MAX; /* the restore has taken all that were to stay */
-	if ((counter == 0 || counter >= next) && !PLANTED(CATALOG_BUG_UNKNOWN_GONE))
+	if (counter == 0 || counter >= next)
 		return false;
 	return !db_get(c, &k, &v) && c->rc == 0 && !catalog_id_owner(c, ino);
 }

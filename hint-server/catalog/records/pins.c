@@ -277,8 +277,7 @@ void pins_lose(struct catalog *c, const struct inode *i)
 	struct inode user;
 	struct base b;
 
-	for (uint64_t ino = 0;
-	     !PLANTED(CATALOG_BUG_LOSS_UNMARKED) && catalog_user_next(c, i->ino, ino, &ino);) {
+	for (uint64_t ino = 0; catalog_user_next(c, i->ino, ino, &ino);) {
 		if (!inode_load(c, ino, &user) || !base_load(c, &user, &b, NULL))
 			continue;
 		for (const struct layer *l = b.layer; l < b.layer + b.layers; l++)

@@ -93,7 +93,7 @@ project_t catalog_project_needs(struct catalog *c, server_id_t server, uint16_t 
 	for (const struct map_server *s = m->server; s < m->server + m->servers; s++)
 		if (s->id != server && s->site != site)
 			left |= (uint64_t)1 << (s->site - 1);
-	for (unsigned i = 0; i < m->rules && !PLANTED(CATALOG_BUG_DRAINS_LAST_SITE); i++)
+	for (unsigned i = 0; i < m->rules; i++)
 		if (!(m->rule[i].sites & left) && catalog_project_lives(c, m->rule[i].project))
 			return m->rule[i].project;
 	return 0;

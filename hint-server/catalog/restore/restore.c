@@ -119,8 +119,7 @@ static void judge_presence(struct restore *r)
 		out->present += k->present;
 		if (!k->present && out->absents < SERVERS_MAX)
 			out->absent[out->absents++] = k->server.id;
-		if (!PLANTED(CATALOG_BUG_SAME_INCARNATION))
-			seen = MAX(seen, k->disk.incarnation);
+		seen = MAX(seen, k->disk.incarnation);
 	}
 	out->incarnation = seen + 1;
 	for (unsigned i = 0; i < r->maps; i++)
@@ -159,7 +158,7 @@ static void end_sessions(struct restore *r)
 	uint64_t id = 0;
 
 	(void)catalog_id_owner(c, 0); /* reads them */
-	if (c->givens > 0 && !PLANTED(CATALOG_BUG_GIVEN_IDS_GONE)) {
+	if (c->givens > 0) {
 		r->given = mem_dup(c->given, c->givens * sizeof(*c->given));
 		r->givens = c->givens;
 	}

@@ -359,10 +359,8 @@ void cores_check_intact(struct restore *r, struct restore_file *file, unsigned f
 /* --- their records --- */
 
 /* The disk registers as it is, also if it has been replaced since the copy. */
-static void take_disk(const struct catalog *c, struct server_record *s, const struct inventory_disk *d)
+static void take_disk(struct server_record *s, const struct inventory_disk *d)
 {
-	const bool looks_new = s->disk != d->disk && PLANTED(CATALOG_BUG_DISKS_NEW);
-
 	if (s->disk != d->disk && s->disk != 0) {
 		memmove(s->past_disk + 1, s->past_disk, sizeof(s->past_disk) - sizeof(s->past_disk[0]));
 		s->past_disk[0] = s->disk;
@@ -370,7 +368,7 @@ static void take_disk(const struct catalog *c, struct server_record *s, const st
 	}
 	s->flags &= (uint8_t)~(CATALOG_SERVER_REFUSED | CATALOG_SERVER_ABSENT | CATALOG_SERVER_FORGOTTEN);
 	s->disk = d->disk;
-	s->complete_from = looks_new ? meta_last_file(&c->meta) : d->complete_from;
+	s->complete_from = d->complete_from;
 	s->boot = s->start = s->opened = s->journal = s->began = 0;
 	memset(s->past, 0, sizeof(s->past));
 }
@@ -387,7 +385,7 @@ static void store_core(struct catalog *c, const struct restore_core *k)
 	s.site = k->server.site;
 	memcpy(s.addr, k->server.addr, sizeof(s.addr));
 	if (k->present)
-		take_disk(c, &s, &k->disk);
+		take_disk(&s, &k->disk);
 	else
 		s.flags |= CATALOG_SERVER_ABSENT;
 	if (map_find_server(c->map, s.id))

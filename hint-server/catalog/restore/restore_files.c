@@ -67,7 +67,7 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 		s.equal &= v.holding == slots_used(l->site);
 		if (version_cmp(v.winner.rank.version, s.newest) > 0)
 			s.newest = v.winner.rank.version;
-		if (v.holding && !slots_contain(v.holding, l->usual) && !PLANTED(CATALOG_BUG_LIST_LOST))
+		if (v.holding && !slots_contain(v.holding, l->usual))
 			s.quorums |= slot_set(v.holding);
 		if (slots_contain(v.unaware, l->usual) && v.winner.pages > 0)
 			s.findings |= FINDING(THIN);
@@ -87,8 +87,7 @@ static bool is_gap(const struct restore_file *f, const struct survey *s, const s
 {
 	const unsigned silent = v->unaware | v->excepted;
 	const bool discarded = s->discards && sites_distinct(f->layout.site) &&
-	                       slots_meet(v->counting & ~silent, s->quorums) &&
-	                       !PLANTED(CATALOG_BUG_DISCARDS_DOUBTED);
+	                       slots_meet(v->counting & ~silent, s->quorums);
 
 	return v->unaware && version_eq(v->winner.rank.version, VERSION_NONE) &&
 	       (silent == v->counting || slots_contain(silent, f->layout.usual) ||
@@ -173,7 +172,7 @@ static void guess_size(struct restore_file *f, struct version newest, struct res
 	const bool unreadable = !f->record && version_cmp(f->attr.view.winner.rank.version, told(&f->i)) > 0;
 
 	e->data_end = f->i.size;
-	if ((end <= f->i.size && !unreadable) || PLANTED(CATALOG_BUG_SIZE_AS_COPIED))
+	if (end <= f->i.size && !unreadable)
 		return;
 	e->findings |= FINDING(GUESSED);
 	if (is_being_cut(f))
@@ -234,8 +233,7 @@ static void report(struct restore *r, struct restore_file *f, struct restore_ent
 /* It has no name, and stays for its snapshots and clones (trap S17). */
 static bool is_kept(const struct restore *r, const struct restore_file *f)
 {
-	return f->known && f->i.nlink == 0 && inode_pinned(r->c, &f->i) &&
-	       !PLANTED(CATALOG_BUG_RESTORE_DROPS_ORIGIN);
+	return f->known && f->i.nlink == 0 && inode_pinned(r->c, &f->i);
 }
 
 /* Before the file gets its new epoch. */
@@ -295,7 +293,7 @@ static void adopt(struct restore *r, struct restore_file *f, struct restore_entr
 	e->findings |= FINDING(FOUND);
 	e->moves = true;
 	f->i.nlink = 1;
-	if (noted && note.path.len > 0 && !PLANTED(CATALOG_BUG_NOTES_UNREAD)) {
+	if (noted && note.path.len > 0) {
 		e->path = mem_dup(note.path.p, note.path.len);
 		e->path_len = note.path.len;
 	}
@@ -328,8 +326,7 @@ static void store(struct restore *r, struct restore_file *f)
 	i->moved1 = l->moved[1];
 	i->moved2 = l->moved[2];
 	i->lost_by = 0;
-	if (!PLANTED(CATALOG_BUG_EPOCHS_AGAIN))
-		i->epoch = incarnation_first_epoch(r->out->incarnation);
+	i->epoch = incarnation_first_epoch(r->out->incarnation);
 	inode_store(r->c, i);
 }
 
@@ -391,9 +388,8 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 		adopt(r, f, &e);
 	else if (f->holdings == 0 && f->i.size == 0 && f->i.flags & (INO_UNCLEAN | INO_RECOVER))
 		e.findings |= FINDING(EMPTY);
-	if ((st.unaware && !f->intact && (!f->unchanged || short_of_pages) && has_gap(r, f, &s) &&
-	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
-	    emptied || f->i.flags & INO_DAMAGED) {
+	if ((st.unaware && !f->intact && (!f->unchanged || short_of_pages) && has_gap(r, f, &s)) || emptied ||
+	    f->i.flags & INO_DAMAGED) {
 		e.findings |= FINDING(DAMAGED);
 		e.moves |= short_of_pages && f->i.nlink > 0;
 	}
@@ -432,8 +428,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
  * copy and then deleted. Only the core servers' word on its deletion tells them apart. */
 static bool may_be_collected(const struct restore *r, const struct restore_file *f)
 {
-	return f->holdings == 0 && f->i.size > 0 && !(f->i.sharing & SHARING_SNAPSHOT) && r->deletions_noted &&
-	       !PLANTED(CATALOG_BUG_UNWRITTEN_BACK);
+	return f->holdings == 0 && f->i.size > 0 && !(f->i.sharing & SHARING_SNAPSHOT) && r->deletions_noted;
 }
 
 static bool is_unchanged(const struct restore *r, const struct restore_file *f)
@@ -505,8 +500,7 @@ static bool load(struct restore *r, struct restore_file *f, uint64_t ino)
 /* What only its base has is not missed on its own disks (trap S17). */
 static bool had_pages(const struct inode *i)
 {
-	return i->pages > 0 || i->retained > 0 ||
-	       (i->inherited > 0 && PLANTED(CATALOG_BUG_RESTORE_DROPS_BASED));
+	return i->pages > 0 || i->retained > 0;
 }
 
 /* It has no blocks, so there is nothing to recover. */
@@ -552,7 +546,7 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 	}
 	note_history(f);
 	st = place_standing(r, f, &f->layout);
-	if (f->holdings == 0 && had_pages(&f->i) && st.decides && !PLANTED(CATALOG_BUG_DELETED_STAY)) {
+	if (f->holdings == 0 && had_pages(&f->i) && st.decides) {
 		report(r, f, (struct restore_entry){.ino = ino, .size = f->i.size, .findings = FINDING(DELETED),
 		                                    .passed_on = FINDING(DELETED)});
 		return true;
@@ -563,8 +557,7 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 	}
 	if (!f->unchanged || (f->i.nlink == 0 && !is_kept(r, f)) || st.blank || has_log(f) ||
 	    (st.unaware && inode_pinned(r->c, &f->i)) ||
-	    f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS | INO_DAMAGED) ||
-	    (st.absent && !PLANTED(CATALOG_BUG_ABSENT_CLEAN)))
+	    f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS | INO_DAMAGED) || st.absent)
 		return false;
 	s = survey(r, f);
 	if ((!s.equal && !st.absent) || s.pages < f->i.pages)
@@ -593,7 +586,7 @@ static bool may_prove_intact(const struct restore *r, const struct restore_file 
 	const bool stamped = f->history || (f->record && attr_base_decode(f->record, &b) == 0);
 
 	return (stamped || (r->deletions_noted && !f->unchanged && (f->known || !was_given(r, f->i.ino)))) &&
-	       place_standing(r, f, &f->layout).unaware && !PLANTED(CATALOG_BUG_HOLES_DOUBTED);
+	       place_standing(r, f, &f->layout).unaware;
 }
 
 static void finish_window(struct restore *r, struct restore_file *file, unsigned files)

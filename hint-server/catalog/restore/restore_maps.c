@@ -104,8 +104,6 @@ void maps_renumber(struct restore *r)
 	uint64_t version = MAX(old[n - 1].was, incarnation_first_map(r->out->incarnation));
 	struct map *step;
 
-	if (PLANTED(CATALOG_BUG_MAPS_AGAIN))
-		version = r->c->meta.map;
 	r->map = NULL;
 	r->maps = 0;
 	for (unsigned i = 0; i < n; i++) {

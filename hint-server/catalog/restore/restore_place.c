@@ -307,8 +307,7 @@ static struct inventory_block as_ranked(const struct restore *r, const struct re
                                         const struct holding *h, struct inventory_block b)
 {
 	if (b.rank.closed > b.rank.version.epoch &&
-	    (!f->unchanged || version_eq(b.rank.version, VERSION_NONE)) && !is_its_own(r, f, h, b.no) &&
-	    !PLANTED(CATALOG_BUG_CLOSE_HIDES))
+	    (!f->unchanged || version_eq(b.rank.version, VERSION_NONE)) && !is_its_own(r, f, h, b.no))
 		b.rank.closed = 0;
 	return b;
 }
@@ -358,8 +357,6 @@ void place_file(const struct restore *r, struct restore_file *f)
 	}
 	if (f->known)
 		try_layout(&s, r->map[maps_find(r, f->i.map)].map, INODE_SITES(&f->i));
-	if (f->layout.map && PLANTED(CATALOG_BUG_PLACE_AS_COPIED))
-		return;
 	for (unsigned k = 0; k < REPLICAS; k++)
 		add_to_pool(&s, INODE_SITES(&f->i)[k]);
 	for (unsigned at = maps_find(r, oldest); at < r->maps && !is_over(&s); at++)

@@ -24,9 +24,7 @@ void projects_meet(struct restore *r, project_t number)
 	do
 		len = snprintf(name, sizeof(name), "lost-%u%s%.0u", number, n ? "." : "", n);
 	while (entry_find(r->c, FILE_ROOT, (struct span){(const uint8_t *)name, (uint32_t)len}, &taken) && ++n);
-	if (!PLANTED(CATALOG_BUG_PROJECT_FORGOTTEN))
-		project_make_again(r->c, number, (struct span){(const uint8_t *)name, (uint32_t)len},
-		                   r->order->wall);
+	project_make_again(r->c, number, (struct span){(const uint8_t *)name, (uint32_t)len}, r->order->wall);
 	r->out->young_projects++;
 }
 

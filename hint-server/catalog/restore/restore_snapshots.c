@@ -173,8 +173,7 @@ static bool is_young(struct restore *r, uint64_t origin, const struct history_fo
 	struct pin pin;
 
 	return epoch > (h ? h->copy_epoch : 0) && epoch < incarnation_first_epoch(r->out->incarnation) &&
-	       !was_unpinned(h, epoch) && !pin_get(r->c, origin, epoch, &pin) &&
-	       !PLANTED(CATALOG_BUG_RESTORE_PINS_LOST);
+	       !was_unpinned(h, epoch) && !pin_get(r->c, origin, epoch, &pin);
 }
 
 static int ascending(const void *a, const void *b)
@@ -250,8 +249,6 @@ static unsigned give_found_base(struct restore *r, struct inode *i, const struct
 	struct inode origin;
 	bool lost;
 
-	if (PLANTED(CATALOG_BUG_RESTORE_BASE_LOST))
-		return 0;
 	base_lower(&b, i->size);
 	drop_blank_layers(r, &b);
 	lost = b.layers ? cut_base(r, i, &b) : h->clone;

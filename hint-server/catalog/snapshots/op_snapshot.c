@@ -92,7 +92,7 @@ static enum snapshot_refusal judge(struct catalog *c, const struct msg_op_snapsh
 		return judge_limits(c, op, &source, twice);
 	if (source.flags & INO_UNCLEAN)
 		return REFUSED_UNCLEAN;
-	if (source.holder && !PLANTED(CATALOG_BUG_TAKES_HELD))
+	if (source.holder)
 		return REFUSED_SLOW;
 	return judge_limits(c, op, &source, twice);
 }
@@ -113,7 +113,7 @@ static struct inode new_inode(const struct msg_op_snapshot *op, const struct ino
 		.mtime = source->mtime,
 		.ctime = op->now,
 		.parent = op->dir,
-		.inherited = PLANTED(CATALOG_BUG_BASE_UNCOUNTED) ? 0 : pages,
+		.inherited = pages,
 	};
 
 	if (is_clones(op)) {

@@ -34,7 +34,7 @@ static bool tell_place(struct catalog *c, uint64_t origin, uint8_t **bytes, uint
 	if (!inode_load(c, origin, &i))
 		return false;
 	p = (struct layer_place){i.map, {i.site0, i.site1, i.site2}, {i.moved0, i.moved1, i.moved2},
-	                         .doubted = i.pinning & PIN_DOUBTED && !PLANTED(CATALOG_BUG_DOUBT_UNTOLD)};
+	                         .doubted = i.pinning & PIN_DOUBTED};
 	stale_init(&stale);
 	p.doubted |= !stale_for_readers(c, &i, &stale);
 	p.stale.len = p.doubted ? 0 : (uint32_t)stale_encoded_bytes(&stale);

@@ -152,8 +152,6 @@ static void judge_server(struct hint *h, const struct catalog_server *s, struct 
 		return;
 	if (!is_well(h, s)) {
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
-	} else if (PLANTED(HINT_BUG_HEALTH_DEAF)) {
-		return;
 	} else if (sess->stats.starved) {
 		PROBLEM_ADD(status, DISK_STARVED, .server = s->id);
 	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {

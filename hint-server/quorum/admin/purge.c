@@ -46,7 +46,7 @@ static nsec_t end_members(struct hint *h, nsec_t now)
 	nsec_t *due = &h->leader->admin.members_due;
 	struct sess *s, *next;
 
-	if (all.count - all.removing == all.last || PLANTED(HINT_BUG_MEMBERS_STAY))
+	if (all.count - all.removing == all.last)
 		return NSEC_NEVER;
 	if (now < *due)
 		return *due;

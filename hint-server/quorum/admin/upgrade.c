@@ -20,12 +20,12 @@ enum status hint_raise_level(struct hint *h, server_id_t *culprit)
 		*culprit = v->id;
 		if (!hint_is_there(h, v))
 			return STATUS_BUSY;
-		if (v->knows < newest && !PLANTED(HINT_BUG_LEVEL_VOTERS))
+		if (v->knows < newest)
 			return STATUS_NOT_PERMITTED;
 	}
 	HASH_ITER(hh, h->leader->sessions.table, s, next) {
 		*culprit = s->server;
-		if (s->knows < newest && !sess_lapsed(h, s) && !PLANTED(HINT_BUG_LEVEL_SESSIONS))
+		if (s->knows < newest && !sess_lapsed(h, s))
 			return s->knows && !relay_lost(h, s->server) ? STATUS_NOT_PERMITTED : STATUS_BUSY;
 	}
 	op = level_raise(h, newest);

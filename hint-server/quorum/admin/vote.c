@@ -60,7 +60,7 @@ static bool enter(struct hint *h, struct hint_list *next, const struct vote_wish
 {
 	struct catalog_server s;
 
-	if (catalog_hint_removed(h->catalog, w->id) && !PLANTED(HINT_BUG_ID_AGAIN))
+	if (catalog_hint_removed(h->catalog, w->id))
 		return refuse(why, "hint server %u was removed, and an id is never used again: format the "
 		              "server with a new one", w->id);
 	if (w->goal == HINT_GOAL_GONE)

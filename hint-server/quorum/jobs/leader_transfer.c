@@ -53,7 +53,7 @@ void leader_transfer(struct hint *h, uint16_t site, enum reserve worst)
 /* At once, since this server applies nothing and answers no heartbeats. */
 void leader_transfer_if_full(struct hint *h)
 {
-	if (reserve_of(h) == RESERVE_NONE && !reserve_busy(h) && !PLANTED(HINT_BUG_FULL_LEADS))
+	if (reserve_of(h) == RESERVE_NONE && !reserve_busy(h))
 		leader_transfer(h, 0, RESERVE_LOW);
 }
 
@@ -65,7 +65,7 @@ nsec_t stalled_log_tick(struct hint *h, nsec_t now)
 
 	if (stored >= b->index)
 		*b = (struct stalled_log){voter_commit(h->voter), now};
-	if (stored >= b->index || PLANTED(HINT_BUG_HANGING_LEADS))
+	if (stored >= b->index)
 		return NSEC_NEVER;
 	due = MAX(b->since + BEHIND_MAX, h->leader->since + LED_MIN);
 	if (now < due)

@@ -33,8 +33,7 @@ void moves_reset(struct hint *h)
 
 static bool spreads(struct hint *h)
 {
-	return catalog_balance(h->catalog) == CATALOG_BALANCE_ON ||
-	       PLANTED(HINT_BUG_SPREADS_AT_ONCE);
+	return catalog_balance(h->catalog) == CATALOG_BALANCE_ON;
 }
 
 bool moves_done(const struct hint *h)
@@ -127,8 +126,6 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 {
 	struct moves_count *c = &h->leader->jobs.moves.found;
 
-	if (move->nameless && PLANTED(HINT_BUG_NAMELESS_LEFT))
-		return;
 	c->files += !move->spread && !move->grows;
 	c->grow += move->grows;
 	c->spread += move->spread;

@@ -113,7 +113,7 @@ static bool can_wait(struct hint *h)
 			return false;
 		any = true;
 	}
-	return any && !PLANTED(HINT_BUG_SNAPSHOT_INSISTS);
+	return any;
 }
 
 static void ask(struct hint *h)
@@ -175,9 +175,9 @@ static bool conclude(struct hint *h)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < o->n; i++) {
-		bool asked = !PLANTED(HINT_BUG_ORPHANS_UNASKED), open = false;
+		bool open = false;
 
-		for (unsigned a = 0; a < o->askers && asked; a++)
+		for (unsigned a = 0; a < o->askers; a++)
 			open |= may_have_open(h, a, i);
 		if (!open)
 			gone[n++] = o->ino[i];

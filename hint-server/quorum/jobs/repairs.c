@@ -131,7 +131,7 @@ static bool repairable_within(struct hint *h, uint64_t ino, unsigned alive)
 	FOR_EACH_SLOT_SET(mask, stale_masks(&stale, 0, BLOCK_ATTR))
 		any |= mask & alive && ~mask & alive;
 	stale_fini(&stale);
-	return any && !PLANTED(HINT_BUG_REPAIRS_NEED_ALL);
+	return any;
 }
 
 static bool is_down(const void *hint, server_id_t id)
@@ -173,16 +173,6 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
 }
 
-/* The holder's next grant has the new list. A deadline would not hasten that: a holder that cannot flush
- * reclaims its lease in each new session. */
-static void ask_back_for_pins(struct hint *h, const struct catalog_inode *i)
-{
-	if (PLANTED(HINT_BUG_PINS_FENCE))
-		lease_ask_back(h, i->fields.ino, i->holder);
-	else
-		lease_ask_back_patiently(h, i->fields.ino, i->holder);
-}
-
 /* True if the asker could repair the file now. */
 static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 {
@@ -192,8 +182,10 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
+	/* The holder's next grant has the new list. A deadline would not hasten that: a holder that cannot
+	 * flush reclaims its lease in each new session. */
 	if (c.holder && c.pins_untold && evidence_can_release(h, &c))
-		ask_back_for_pins(h, &c);
+		lease_ask_back_patiently(h, c.fields.ino, c.holder);
 	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
 		return true;
 	/* nothing else is wrong */
@@ -203,7 +195,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (c.holder == asker || (s && !sess_lapsed(h, s))) {
 		/* The holder may not know about a new disk. It is asked for the file once, and its next grant
 		 * tells it. A deleted file would otherwise count as degraded until it is closed. */
-		if (c.refill && (c.in_use || !PLANTED(HINT_BUG_DELETED_UNFILLED)))
+		if (c.refill)
 			lease_ask_back_patiently(h, ino, c.holder);
 		return false;
 	}

@@ -10,7 +10,7 @@ bool hint_retire(struct hint *h)
 	const nsec_t now = hint_now(h);
 	server_id_t leader;
 
-	if (h->node.failed || !h->started || PLANTED(HINT_BUG_STOPS_LEADING))
+	if (h->node.failed || !h->started)
 		return true;
 	if (!h->jobs.retire.until) {
 		h->jobs.retire.until = now + h->node.shared_timeout + h->node.shared_margin + RETIRE_WITHIN;

@@ -110,7 +110,7 @@ static uint64_t share(const struct project_load *l, const struct taker *own, uns
 
 	for (const struct taker *t = l->taker; t < l->taker + l->takers; t++)
 		left -= t == own ? 0 : MIN(left, t->given[kind]);
-	return PLANTED(HINT_BUG_WHOLE_LIMIT) ? limit : MAX(MIN(due, left), due / LEAST_OF_DUE + 1);
+	return MAX(MIN(due, left), due / LEAST_OF_DUE + 1);
 }
 
 static void note(struct project_load *l, struct taker *t, const struct msg_q_share *q)

@@ -77,7 +77,7 @@ void takeovers_tick(struct hint *h, nsec_t now)
 	t->looked_at = now;
 	HASH_ITER(hh, h->leader->sessions.table, s, next)
 		if (s->kind == SERVER_CORE && s->heard_at && s->stats.disk_ms * NSEC_MSEC < DISK_HANGS_AFTER &&
-		    (!evidence_outvoted(h, s->server) || PLANTED(HINT_BUG_OUTVOTED_SERVES)))
+		    !evidence_outvoted(h, s->server))
 			note_served(t, s->server, s->heard_at);
 	forget_stuck(t, now - STUCK_FOR);
 }
@@ -101,7 +101,7 @@ static void find_servers(struct hint *h, const struct catalog_inode *i, unsigned
 	const struct takeovers *t = &h->leader->jobs.takeovers;
 	server_id_t server[REPLICAS];
 	struct catalog_layout layout;
-	nsec_t served_at = PLANTED(HINT_BUG_OUTAGE_COUNTS) ? 0 : t->since;
+	nsec_t served_at = t->since;
 	unsigned n = 0;
 
 	if (!catalog_layout(h->catalog, i, &layout) ||
@@ -219,7 +219,7 @@ void takeovers_asked(struct hint *h, const struct msg_q_durability *q)
 		return;
 	if (q->waits == LOG_WAITS_BLANK || q->waits == LOG_WAITS_BAD_PAGE)
 		note_stuck(h, &log, q->waits == LOG_WAITS_BLANK ? LOG_HOME_BLANK : LOG_BAD_PAGE);
-	if (!q->writer && !PLANTED(HINT_BUG_READER_TAKES_OVER))
+	if (!q->writer)
 		return;
 	if (!catalog_group(h->catalog, log.group, &g) || !g.takeover_s)
 		return;

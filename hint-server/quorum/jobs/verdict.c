@@ -49,7 +49,7 @@ static bool is_unreached(struct hint *h, const uint16_t two[2])
 /* A site's last hint server may have been removed since the verdict. Then no checks cross the link. */
 static bool link_is_good(struct hint *h, const uint16_t two[2])
 {
-	if ((links_checked(h, two[0]) && links_checked(h, two[1])) || PLANTED(HINT_BUG_VERDICT_STAYS))
+	if (links_checked(h, two[0]) && links_checked(h, two[1]))
 		return links_good(h, two);
 	return !is_unreached(h, two);
 }

@@ -105,7 +105,7 @@ static enum step turn_vote(const struct hint *h, const struct hint_voter *of, st
 		else
 			count++;
 	}
-	if (missing && count <= hint_list_votes(next) / 2 && !PLANTED(HINT_BUG_PROMOTES_AT_ONCE))
+	if (missing && count <= hint_list_votes(next) / 2)
 		return wait_for(h, missing, flaw(h, missing), why);
 	if (!leases->grace_known && hint_now(h) < leases->grace_until) /* leases/grace.c */
 		return wait_for(h, voters_self(h), "has only just become the leader", why);
@@ -145,8 +145,7 @@ static enum step hand_over(const struct hint *h, char why[VOTE_WHY_BYTES])
 
 static bool drop_gone(const struct hint *h, struct hint_list *l)
 {
-	const bool noticed = hint_now(h) >= h->leader->jobs.votes.version_since + NOTICE ||
-	                     PLANTED(HINT_BUG_REMOVED_IN_USE);
+	const bool noticed = hint_now(h) >= h->leader->jobs.votes.version_since + NOTICE;
 	const unsigned n = l->n;
 
 	l->n = 0;
@@ -169,7 +168,7 @@ static enum step next_step(const struct hint *h, struct hint_list *next, char wh
 			demote = v;
 		if (v->vote || v->goal != HINT_GOAL_VOTE)
 			continue;
-		if ((flaw(h, v) || reserve_full(h, v)) && !PLANTED(HINT_BUG_PROMOTES_AT_ONCE))
+		if (flaw(h, v) || reserve_full(h, v))
 			return wait_for(h, v, flaw(h, v) ? flaw(h, v) : "has no room for the catalog", why);
 		promote = promote ? promote : v;
 	}

@@ -152,13 +152,13 @@ static bool clear_touch(struct hint *h, struct claim *c, unsigned i)
 
 	if (il->claim && il->claim != c && il->claim->arrival < c->arrival &&
 	    !waits_for(il->claim, t->ino, mine)) {
-		if (!repairs && !PLANTED(HINT_BUG_BEHIND_REPAIR))
+		if (!repairs)
 			recall_hurry(h, il);
 		return false;
 	}
 	if (lease && il->changes)
 		return false;
-	if (t->what && !(PLANTED(HINT_BUG_NO_RECALL) && t->what == RECALL_META))
+	if (t->what)
 		clear = clear_shared(h, il, t->what, move ? 0 : mine);
 	/* A release in the log is applied before what is proposed now. If it fails, so does this change. */
 	if (t->holder && (t->holder != mine || move) && !(lease && t->holder == il->releasing))

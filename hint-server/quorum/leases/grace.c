@@ -53,8 +53,7 @@ uint32_t grace_checked(struct hint *h, const struct msg_term_check *check)
 
 void grace_members_changed(struct hint *h)
 {
-	if (!PLANTED(HINT_BUG_CHANGE_NO_CONFIRM))
-		grace_confirm(h, voter_term(h->voter));
+	grace_confirm(h, voter_term(h->voter));
 }
 
 static nsec_t until(const struct hint *h, nsec_t confirmed)
@@ -84,8 +83,6 @@ void grace_learn(struct hint *h)
 
 	if (t->grace_known || !read_index_older(&h->leader->reads, h->leases.grace.before, &last))
 		return;
-	if (PLANTED(HINT_BUG_GRACE_OWN))
-		last = h->leases.grace.before;
 	t->grace_known = true;
 	t->grace_until = MIN(t->grace_until, until(h, last));
 	hint_retry(h, RETRY_ALL);

@@ -25,8 +25,6 @@ nsec_t lease_drain_begin(struct hint *h)
 
 	CHECK(!d->said); /* that is final */
 	d->over_at = MAX(now + h->node.shared_timeout + h->node.shared_margin, h->leader->leases.grace_until);
-	if (PLANTED(HINT_BUG_PARTS_AT_ONCE))
-		d->over_at = now;
 	return d->over_at;
 }
 
@@ -36,7 +34,7 @@ nsec_t lease_drain_promise(const struct hint *h, nsec_t arrived)
 	const struct lease_drain *d = &h->leader->leases.drain;
 	nsec_t left = d->over_at - h->node.shared_margin - arrived;
 
-	if (!d->over_at || PLANTED(HINT_BUG_PARTS_AT_ONCE))
+	if (!d->over_at)
 		return h->node.shared_timeout;
 	return MAX(MIN(left, h->node.shared_timeout), 0);
 }
@@ -60,7 +58,7 @@ void lease_drain_say(struct hint *h)
 {
 	struct lease_drain *d = &h->leader->leases.drain;
 
-	if (!d->over_at || hint_now(h) < d->over_at || (d->said && !PLANTED(HINT_BUG_PARTS_AGAIN)))
+	if (!d->over_at || hint_now(h) < d->over_at || d->said)
 		return;
 	d->said = true;
 	d->until = hint_now(h) + h->config.election_timeout;
@@ -86,9 +84,6 @@ nsec_t lease_drain_tick(struct hint *h, nsec_t now)
 		return d->until;
 	TRACE("hint.gives_up term", h->leader->term, 0, 0, 0);
 	d->until = now + h->config.election_timeout;
-	if (PLANTED(HINT_BUG_PARTED_GRANTS))
-		h->leader->leases.drain = (struct lease_drain){0};
-	else
-		voter_resign(h->voter);
+	voter_resign(h->voter);
 	return d->until;
 }

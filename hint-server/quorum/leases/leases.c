@@ -123,8 +123,7 @@ static void send_shared_recall(struct hint *h, const struct hold *d)
 
 	m.recall = (struct msg_recall){.ino = d->il->ino, .what = d->what, .to = LEASE_NONE, .id = d->recall};
 	if (d->what == RECALL_DATA && hint_now(h) < d->granted_at + GRANT_UNDER_WAY &&
-	    voters_find(h, asker.via) && relay_direct(h, asker.via) &&
-	    !PLANTED(HINT_BUG_RECALL_OVERTAKES))
+	    voters_find(h, asker.via) && relay_direct(h, asker.via))
 		relay_reply(h, &m, &asker);
 	else
 		send_recall(h, d->lessee->server, d->il->ino, d->what, LEASE_NONE, d->recall);
@@ -278,7 +277,7 @@ void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 	struct hold *d;
 
 	d = il ? hold_find(il, lessee_find(h, s->id), RECALL_DATA) : NULL;
-	if (!d || PLANTED(HINT_BUG_SHARED_KEPT))
+	if (!d)
 		return;
 	hold_drop(h, d);
 	lease_maybe_free(h, il);
@@ -331,7 +330,7 @@ void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, u
 		return;
 	}
 	ex_clear(h, il);
-	il->ex_patient = patient && !PLANTED(HINT_BUG_REPAIR_FENCES);
+	il->ex_patient = patient;
 	il->ex_id = hint_new_id(h);
 	il->ex_from = s->id;
 	il->ex_to = to;
@@ -392,7 +391,7 @@ void lease_ask_back_doubted(struct hint *h, uint64_t ino, const struct catalog_i
 		il->doubted_until = hint_now(h) + il->patience;
 		il->patience = MIN(MAX(2 * il->patience, PATIENCE_MIN), PATIENCE_MAX);
 	}
-	if (hint_now(h) >= il->doubted_until || PLANTED(HINT_BUG_DOUBT_IMPATIENT))
+	if (hint_now(h) >= il->doubted_until)
 		lease_ask_back(h, ino, i->holder);
 	else
 		lease_maybe_free(h, il);
@@ -409,7 +408,7 @@ void lease_ack(struct hint *h, const struct msg *m)
 		return;
 	if (a->what & RECALL_HELD) { /* the holder is flushing, as fast as its link allows */
 		holder = il->ex_id == a->id ? sess_find(h, il->ex_from) : NULL;
-		if (holder && holder->server == m->src && !PLANTED(HINT_BUG_PROGRESS_UNHEARD))
+		if (holder && holder->server == m->src)
 			il->ex_heard = hint_now(h);
 		return;
 	}

@@ -75,7 +75,7 @@ void trim_answer(struct hint *h, const struct msg *m)
 		struct hold *d, *next;
 
 		DL_FOREACH_SAFE(il->holds, d, next)
-			if (d->lessee == s && (d->spare_check == m->id || PLANTED(HINT_BUG_SPARED_ANEW)))
+			if (d->lessee == s && d->spare_check == m->id)
 				hold_drop(h, d);
 		lease_maybe_free(h, il);
 	}

@@ -170,8 +170,6 @@ void checkpoint_if_due(struct hint *h)
 	trim_beginning(h);
 	if (h->node.copies.exporting)
 		needed = h->node.copies.exporting_from;
-	if (PLANTED(HINT_BUG_TRIMS_NEEDED))
-		needed = UINT64_MAX;
 	rlog_space(voter_log(h->voter), &used, &total);
 	if (needed < UINT64_MAX && rlog_memory(voter_log(h->voter)) < KEPT_BYTES_MAX) {
 		keep_from(h, needed, used >= total / 2);

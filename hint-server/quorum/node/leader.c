@@ -20,7 +20,7 @@ void leader_begin(struct hint *h)
 	/* Includes the barrier that libraft appends if it is needed: trap B6. */
 	h->leader->ready_index = voter_last(h->voter);
 	/* Answers to questions of an earlier leader must not match those of this one: they are out of date. */
-	h->node.last_id = PLANTED(HINT_BUG_IDS_REPEAT) ? 0 : MAX(h->node.last_id, h->leader->term << 32);
+	h->node.last_id = MAX(h->node.last_id, h->leader->term << 32);
 	read_index_reset(&h->leader->reads, h->leader->term);
 	leader_follow_members(h);
 	voters_lead(h);

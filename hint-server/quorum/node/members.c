@@ -97,7 +97,7 @@ void members_follow(struct hint *h)
 		if (!hint_list_find(now, v->id))
 			snapshots_over(h->snapshots, v->id);
 	follow(h, now);
-	if (h->leader->elected && !PLANTED(HINT_BUG_ROUNDS_OLD_MEMBERS))
+	if (h->leader->elected)
 		leader_follow_members(h);
 }
 
@@ -192,12 +192,11 @@ bool members_admit(struct hint *h, const struct msg *m)
 	const uint64_t own = voter_origin(h->voter), other = origin_of(m);
 
 	if (!voters_find(h, m->src) &&
-	    (h->env->levels.cluster < LEVEL_VOTES || catalog_hint_removed(h->catalog, m->src) ||
-	     PLANTED(HINT_BUG_STRANGERS_UNHEARD)))
+	    (h->env->levels.cluster < LEVEL_VOTES || catalog_hint_removed(h->catalog, m->src)))
 		return false;
 	if (!voters_find(h, m->src) && other != own && catalog_restored(h->catalog).server)
 		return false; /* one from before the restore, which may have no origin at all (trap A19) */
-	if (!own || !other || own == other || PLANTED(HINT_BUG_ANY_ORIGIN))
+	if (!own || !other || own == other)
 		return true;
 	meet_foreigner(h, m);
 	return false;

@@ -7,7 +7,6 @@
 #pragma once
 
 #include "hint-server/catalog/catalog.h"
-#include "hint-server/quorum/bugs.h"
 #include "hint-server/quorum/hint.h"
 #include "hint-server/raft/read_index.h"
 #include "hint-server/raft/transfer_recv.h"

@@ -121,8 +121,6 @@ bool reserve_refuses(const struct hint *h, const struct msg *op)
 {
 	unsigned votes = 0, fit = 0, full = 0;
 
-	if (PLANTED(HINT_BUG_FULL_UNHEARD))
-		return false;
 	FOR_EACH_VOTER(h, v) {
 		if (!v->vote)
 			continue;

@@ -25,8 +25,6 @@ void voters_set(struct hint *h, const struct hint_list *before, const struct hin
 		struct hint_voter *v = &all.row[all.n++];
 
 		*v = known ? *known : new_row(h, e);
-		if (PLANTED(HINT_BUG_LINKS_BY_PLACE) && known != &h->node.voters.row[all.n - 1])
-			v->link = (struct site_link){0};
 		v->vote = e->vote;
 		v->goal = e->goal;
 		if (!known || (!v->self && was && strcmp(was->addr, e->addr) != 0))
@@ -147,8 +145,7 @@ void voters_lead(struct hint *h)
 
 	all->own_disk = 0;
 	for (struct hint_voter *v = all->row; v < all->row + all->n; v++) {
-		if (!PLANTED(HINT_BUG_FULL_KEPT))
-			v->reserve = RESERVE_ENOUGH;
+		v->reserve = RESERVE_ENOUGH;
 		v->unreached = (struct unreached){0};
 		v->awaited = 0;
 		v->awaited_since = v->in_time_at = hint_now(h);
@@ -210,5 +207,5 @@ nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v)
 	const nsec_t stuck = v->self ? h->node.voters.own_disk
 	                   : h->leader->elected ? hint_now(h) - v->in_time_at : 0;
 
-	return stuck >= DISK_HANGS_AFTER && !PLANTED(HINT_BUG_HEALTH_LOGS) ? stuck : 0;
+	return stuck >= DISK_HANGS_AFTER ? stuck : 0;
 }

@@ -23,7 +23,7 @@ static bool policy_allows(struct hint *h, const struct catalog_layout *file, uns
 static unsigned servers_away(struct hint *h, const struct map *map, uint16_t site, bool by_policy)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
-	const bool lost = by_policy && verdict && (verdict != site || PLANTED(HINT_BUG_BOTH_ROOMS));
+	const bool lost = by_policy && verdict && verdict != site;
 	unsigned n = 0;
 
 	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)

@@ -65,10 +65,6 @@ static void refuse(struct hint *h, struct request *r, enum status status)
 {
 	const struct msg_request head = r->m.request;
 
-	if (PLANTED(HINT_BUG_REFUSES_UNLOGGED)) {
-		request_finish_status(h, r, status);
-		return;
-	}
 	claim_end(h, &r->claim);
 	r->m.type = MSG_TYPE_op_refused;
 	r->m.op_refused = (struct msg_op_refused){head.session, head.slot, head.seq, (uint16_t)status};
@@ -110,7 +106,7 @@ static bool servers_come(struct hint *h, const struct msg *op)
 	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode))
 		return false;
 	catalog_get_stats(h->catalog, &have);
-	if (storable && (have.files || PLANTED(HINT_BUG_FIRST_ANYWHERE)))
+	if (storable && have.files)
 		return false;
 	if (sites_with_cores(m) < MIN((unsigned)REPLICAS, m->sites))
 		until += storable ? SERVERS_WITHIN : SITES_WITHIN;
@@ -154,7 +150,7 @@ void change_run(struct hint *h, struct request *r)
 		return;
 	claim_find(h, &r->claim, &r->m, r->arrival);
 	shared = shared_suffices(h, r, &inode);
-	if (!claim_clear(h, &r->claim, !shared || PLANTED(HINT_BUG_GRACE_FOR_ALL)))
+	if (!claim_clear(h, &r->claim, !shared))
 		return;
 	if (claim_collides(h, &r->claim) || lock_waits_for_end(h, &r->m))
 		return;

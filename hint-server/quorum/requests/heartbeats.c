@@ -129,13 +129,11 @@ void beats_arrive(struct hint *h, const struct msg *m)
 void beats_run(struct hint *h)
 {
 	struct queued_beat *b, *tmp;
-	bool blind = PLANTED(HINT_BUG_OLD_LEADER_ACKS);
 
 	if (!h->leader->ready || timeline_pending(h))
 		return;
 	DL_FOREACH_SAFE(h->leader->requests.beats, b, tmp) {
-		if (!blind && (b->round > h->leader->reads.confirmed ||
-		               catalog_applied(h->catalog) < b->commit))
+		if (b->round > h->leader->reads.confirmed || catalog_applied(h->catalog) < b->commit)
 			break;
 		if (judge(h, b))
 			beat_free(h, b);

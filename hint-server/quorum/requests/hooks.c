@@ -56,8 +56,7 @@ static bool lease_by_loser(struct hint *h, const struct msg *m)
  * makes the host ask for the user, so that the recall gets a deadline (trap B3). */
 static bool repair_lingers(struct hint *h, const struct msg *m)
 {
-	return m->op_lease.repair && !lease_by_holder(h, m) && lease_recall_lingers(h, m->op_lease.ino) &&
-	       !PLANTED(HINT_BUG_REPAIR_HIDES);
+	return m->op_lease.repair && !lease_by_holder(h, m) && lease_recall_lingers(h, m->op_lease.ino);
 }
 
 static bool lease_busy(struct hint *h, const struct msg *m)

@@ -23,7 +23,7 @@ static bool undisturbed(struct hint *h, uint64_t ino)
 {
 	struct ilease *il = lease_find(h, ino);
 
-	return !il || !il->changes || PLANTED(HINT_BUG_TELLS_PROPOSED);
+	return !il || !il->changes;
 }
 
 /* An attribute that is missing here may have been set by the holder since. */

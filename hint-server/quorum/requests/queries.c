@@ -34,10 +34,9 @@ static session_id_t hidden_by(struct hint *h, const struct catalog_inode *c, uin
 }
 
 /* True if that is another session than the asker's. */
-static bool hides(session_id_t by, const struct catalog_inode *c, session_id_t asker)
+static bool hides(session_id_t by, session_id_t asker)
 {
-	return by && by != asker && !PLANTED(HINT_BUG_HOLD_UNSEEN) &&
-	       (S_ISDIR(c->fields.mode) || !PLANTED(HINT_BUG_LINKS_UNSEEN));
+	return by && by != asker;
 }
 
 /* True if the session has the file's directory for itself, and nobody else knows the file's attributes, nor
@@ -68,7 +67,7 @@ static void grant_inode(struct hint *h, struct request *r, struct msg_r_inode *i
 		if (!lease_may_grant(h, s, i->ino) || !catalog_inode(h->catalog, i->ino, &c))
 			return;
 		by = hidden_by(h, &c, &dir);
-		if ((is_file(i) && c.unclean) || (c.holder && c.holder != s->id) || hides(by, &c, s->id))
+		if ((is_file(i) && c.unclean) || (c.holder && c.holder != s->id) || hides(by, s->id))
 			return;
 		if (is_file(i) && !c.holder && !(i->state & INODE_STALE))
 			what |= RECALL_DATA;
@@ -136,7 +135,7 @@ static void ask_holder(struct hint *h, struct request *r, const struct sess *hol
 	if (!r->attr_since)
 		r->attr_since = hint_now(h);
 	/* The holder flushes before it answers. If it cannot, it is recalled, as for a reader (trap B3). */
-	if (hint_now(h) >= r->attr_since + h->node.session_timeout && !PLANTED(HINT_BUG_STAT_WAITS))
+	if (hint_now(h) >= r->attr_since + h->node.session_timeout)
 		lease_ask_back(h, ino, holder->id);
 	r->attr_resend_at = hint_now(h) + ATTR_RESEND;
 	hint_wake(h, r->attr_resend_at);
@@ -278,7 +277,7 @@ static bool dir_waits(struct hint *h, const struct request *r, uint64_t ino)
 	if (!catalog_inode(h->catalog, ino, &c))
 		return false;
 	by = hidden_by(h, &c, &dir);
-	if (!hides(by, &c, r->m.request.session))
+	if (!hides(by, r->m.request.session))
 		return false;
 	if (holder_lives(h, by))
 		lease_ask_back(h, dir, by);
@@ -372,12 +371,6 @@ static bool session_known(struct hint *h, struct request *r)
 	return catalog_session(h->catalog, id, &c) && c.server == r->m.src;
 }
 
-static bool answered_blindly(const struct request *r)
-{
-	return PLANTED(HINT_BUG_READ_LOCAL) ||
-	       (PLANTED(HINT_BUG_GC_STALE) && r->m.type == MSG_TYPE_q_files);
-}
-
 static bool job_answers(struct hint *h, const struct msg *q, struct msg *reply)
 {
 	if (q->type == MSG_TYPE_q_repair)
@@ -408,7 +401,7 @@ bool query_run(struct hint *h, struct request *r)
 	struct msg *reply = &h->requests.scratch.m;
 	int rc;
 
-	if (!answered_blindly(r) && !lease_read_suffices(h, r) && !request_confirmed(h, r))
+	if (!lease_read_suffices(h, r) && !request_confirmed(h, r))
 		return false;
 	r->unconfirmed = false; /* also if it has waited for a round that it needs no more */
 	if (!session_known(h, r)) {

@@ -19,7 +19,7 @@ static bool has_another(const struct request *list, const struct msg_op_session 
 /* True if the catalog is just taking up another process of this server, or other words of this one. */
 static bool another_comes(const struct hint *h, const struct msg_op_session *op)
 {
-	return !PLANTED(HINT_BUG_OVERTAKEN) && has_another(h->leader->requests.proposed, op);
+	return has_another(h->leader->requests.proposed, op);
 }
 
 /* True for what an access server said before it was told to come with a higher counter, and did. Taken up, it
@@ -30,7 +30,7 @@ static bool said_before(struct hint *h, const struct msg_op_session *op)
 	struct catalog_server known;
 
 	return op->kind != SERVER_CORE && catalog_server(h->catalog, op->server, &known) &&
-	       known.boot == op->boot && op->start < known.start && !PLANTED(HINT_BUG_COUNTER_BACK);
+	       known.boot == op->boot && op->start < known.start;
 }
 
 /* True if another disk or directory is registered for this server, and has a live session. The new process
@@ -42,9 +42,9 @@ static bool other_disk_serves(struct hint *h, const struct msg_op_session *op)
 	const struct sess *s = sessions_of_server(h, op->server);
 	struct catalog_server known;
 
-	if (!s || sess_lapsed(h, s) || PLANTED(HINT_BUG_LATE_DISK) ||
-	    !catalog_server(h->catalog, op->server, &known) || known.disk == op->disk ||
-	    known.kind != op->kind || (op->kind != SERVER_CORE && (!known.disk || !op->disk)))
+	if (!s || sess_lapsed(h, s) || !catalog_server(h->catalog, op->server, &known) ||
+	    known.disk == op->disk || known.kind != op->kind ||
+	    (op->kind != SERVER_CORE && (!known.disk || !op->disk)))
 		return false;
 	duplicates_add(h, op->server, op->disk, op->addr);
 	return true;
@@ -77,7 +77,7 @@ static int check_catalog(struct hint *h, struct request *r)
 		r->unconfirmed = false;
 		return 0;
 	}
-	if (!request_confirmed(h, r) && !PLANTED(HINT_BUG_REFUSES_UNCONFIRMED))
+	if (!request_confirmed(h, r))
 		return -EAGAIN;
 	timeline_note_refused(h, op->server, op->kind, why);
 	return (int)why;

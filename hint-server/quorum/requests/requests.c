@@ -160,8 +160,6 @@ void requests_arrive(struct hint *h, const struct msg *m)
 		/* Dropped without an answer, so that it will be repeated. If the sender were told that it was
 		 * refused, a late copy of the request could still be carried out. */
 		refusal.r_status.status = STATUS_BUSY;
-		if (PLANTED(HINT_BUG_REFUSES_UNLOGGED))
-			relay_reply(h, &refusal, m);
 		return;
 	}
 	placement_count(h, m);
@@ -192,7 +190,7 @@ bool request_strays(struct hint *h, const struct request *r)
 {
 	const struct sess *s = r->m.type == MSG_TYPE_op_session ? NULL : sess_find(h, r->m.request.session);
 
-	return s && !msg_in_project(&r->m, s->project) && !PLANTED(HINT_BUG_ANY_PROJECT);
+	return s && !msg_in_project(&r->m, s->project);
 }
 
 /* True if this server was certainly the leader when the request arrived, and has applied everything committed

@@ -36,7 +36,7 @@ bool snapshot_waits(struct hint *h, struct request *r)
 	const unsigned n = snapshot_files_take(op->files, file);
 	const nsec_t now = hint_now(h);
 
-	if (op->refusal || n == 0 || PLANTED(HINT_BUG_SNAPSHOT_INSISTS))
+	if (op->refusal || n == 0)
 		return false;
 	r->since = r->since ? r->since : now;
 	hint_wake(h, now + LOOK_AGAIN);
@@ -80,7 +80,7 @@ bool fence_waits(struct hint *h, struct request *r)
 	if (!catalog_inode(h->catalog, op->ino, &i) ||
 	    (i.fields.uid != op->uid && !(op->flags & SNAPSHOT_PRIVILEGED)))
 		return false;
-	if (op->open_at || PLANTED(HINT_BUG_FENCE_UNASKED))
+	if (op->open_at)
 		return false;
 	r->attr_id = r->attr_id ? r->attr_id : hint_new_id(h);
 	HASH_ITER(hh, h->leader->sessions.table, s, next) {

@@ -62,7 +62,7 @@ bool positions_note(struct hint *h, const struct catalog_session *c, const struc
 	 * between two heartbeats, each would otherwise wait for the next. */
 	mine = (struct disk_position){
 		.server = c->server, .boot = c->boot, .start = b->hb.start, .journal = b->hb.journal};
-	if (remembered(h, &mine) && !PLANTED(HINT_BUG_SHOWN_NEWEST))
+	if (remembered(h, &mine))
 		return true;
 	if (hint_now(h) >= b->arrived + wait)
 		return true;

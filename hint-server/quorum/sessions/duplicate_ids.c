@@ -141,7 +141,7 @@ void duplicates_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec
 			continue;
 		r->nonce = nonce;
 		r->beats += arrived > r->since + LATE;
-		if (r->beats < BEATS_PROVE || r->decided || PLANTED(HINT_BUG_COPY_FORGOTTEN) ||
+		if (r->beats < BEATS_PROVE || r->decided ||
 		    catalog_identity(h->catalog, r->server, r->identity) != CATALOG_IDENTITY_OTHER)
 			continue;
 		r->decided = true;

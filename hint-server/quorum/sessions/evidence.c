@@ -8,8 +8,6 @@
 
 bool evidence_alive(const struct hint *h, const struct sess *s)
 {
-	if (PLANTED(HINT_BUG_HEALTH_CONNECTED))
-		return true;
 	return s->heard_at && hint_now(h) - s->heard_at < HEARD_WITHIN &&
 	       !relay_broke_since(h, s->server, s->since, s->heard_at);
 }

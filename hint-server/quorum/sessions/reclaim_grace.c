@@ -106,8 +106,6 @@ bool reclaim_grace_over(struct hint *h, session_id_t id)
 	const struct sess *s = sess_find(h, id);
 	session_id_t next = 0;
 
-	if (PLANTED(HINT_BUG_RECOVERS_AT_ONCE))
-		return true;
 	if (s)
 		return sess_lapsed(h, s) && hint_now(h) >= until(h, id);
 	if (!followed_by(h, id, &next) || hint_now(h) >= until(h, id))

@@ -23,7 +23,7 @@ void timeline_applied(struct hint *h, uint64_t term)
 bool timeline_pending(const struct hint *h)
 {
 	return !h->sessions.timeline.continued && catalog_level(h->catalog) >= LEVEL_TIMELINES &&
-	       !catalog_is_unused(h->catalog) && !PLANTED(HINT_BUG_ONE_TIMELINE);
+	       !catalog_is_unused(h->catalog);
 }
 
 void timeline_lead(struct hint *h)
@@ -58,8 +58,6 @@ enum status timeline_judge_opening(struct hint *h, const struct msg_op_session *
 {
 	const bool core = op->kind == SERVER_CORE;
 
-	if (PLANTED(HINT_BUG_ANY_CATALOG))
-		return STATUS_OK;
 	if (core && (op->applied || op->start > 1 || op->seq > 1) &&
 	    !catalog_knows_disk(h->catalog, op->server, op->disk))
 		return STATUS_OTHER_CATALOG;
@@ -72,8 +70,6 @@ enum status timeline_judge_beat(struct hint *h, server_id_t server, const struct
 {
 	const session_id_t last = catalog_last_session(h->catalog, server);
 
-	if (PLANTED(HINT_BUG_ANY_CATALOG))
-		return STATUS_OK;
 	if (hb->session > last)
 		return last ? STATUS_OLDER_CATALOG : STATUS_OTHER_CATALOG;
 	return judge_state(h, hb->timeline, hb->applied);
@@ -102,7 +98,7 @@ bool timeline_holds_back(struct hint *h, session_id_t session)
 	const struct sess *s = sess_find(h, session);
 	struct catalog_session c;
 
-	if (!s || PLANTED(HINT_BUG_ANSWERS_UNJUDGED))
+	if (!s)
 		return false;
 	if (unjudged_core_serves(h))
 		return true;

@@ -3,7 +3,4 @@ dc_library(dc_kernel_io_check history.c check_word.c check_words.c check_size.c 
 	LIBS dc_base)
 dc_executable(kernel_io kernel_io_sys.c user_sys.c plan.c handle_sys.c report_sys.c
 	LIBS dc_kernel_io_check PkgConfig::URING)
-# The access server with faults that the checker must find (fuse/bugs.h).
-dc_executable(access_with_bugs ${CMAKE_SOURCE_DIR}/access-server/main_uv.c LIBS dc_access)
-target_compile_definitions(access_with_bugs PRIVATE DC_PLANT_BUGS)
 dc_unit_test(kernel_io_check check_test.c LIBS dc_kernel_io_check)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""kernel_io finds what it is for: each fault that is planted into the access server (fuse/bugs.h) has programs see what
+"""kernel_io finds what it is for: each fault that is planted into the access server (tests/planted/fuse.h) has programs see what
 cannot be, and the checker has to say so in time.
 
 usage: kernel_io_planted.py BINDIR DIRECTORY [FAULT...]

@@ -23,7 +23,7 @@ from lab.restart.successors import install, kill, log_of, logs, reload, says, st
 import workload
 from cluster import Cluster, Failure, main_guard, name_of, wait_for
 
-ANSWERED_DONE, POISON = 1 << 11, 1 << 12    # fuse/bugs.h
+ANSWERED_DONE, POISON = 1 << 11, 1 << 12    # tests/planted/fuse.h
 PAGE = 4096
 SLOW_START = 12     # seconds; the keeper allows the first one 10
 

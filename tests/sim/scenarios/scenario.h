@@ -22,7 +22,7 @@ void scenario_run(struct cluster *c, const char *name);
 struct planted_bug {
 	const char *name;
 	const char *text;        /* the rule it breaks */
-	unsigned bugs[3];        /* from a bugs.h; most need only one */
+	unsigned bugs[3];        /* from tests/planted; most need only one */
 	const char *scenario;    /* finds it; NULL: random seeds do */
 	unsigned seeds;          /* from 1 or from the first mixed one, up to this one */
 };

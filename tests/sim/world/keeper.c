@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include "access-server/fuse/device/saved.h"
+#include "tests/planted/fuse.h"
 #include "tests/sim/clients/client.h"
 #include "tests/sim/world/machine.h"
 
@@ -67,7 +68,8 @@ static void submit_again(struct client *cl)
 	struct vol_req *req = &cl->req;
 	const bool writeback = req->flags & VOL_F_WRITEBACK;
 
-	if (!saved_runs_again(!writeback, writeback)) { /* its program was told long ago that it is done */
+	if (!saved_runs_again(!writeback, writeback && !PLANTED(FS_BUG_ANSWERED_DONE))) {
+		/* Its program was told long ago that it is done. */
 		*req = (struct vol_req){.op = req->op, .ino = req->ino, .out_len = req->len, .done = req->done};
 		req->done(req);
 		return;

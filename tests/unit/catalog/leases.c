@@ -1,5 +1,5 @@
 #include "common/kv/kv_behind.h"
-#include "hint-server/catalog/bugs.h"
+#include "tests/planted/catalog.h"
 #include "tests/unit/catalog/world.h"
 
 #include "common/wire/release.h"
@@ -534,7 +534,7 @@ Test(catalog_leases, the_end_of_a_session_counts_before_it_is_tidied)
 	cr_assert_eq(inode_of(f[4]).holder, w.a);
 }
 
-Test(catalog_leases, planted_bug_keeps_the_epoch)
+Test(catalog_leases, planted_bug_keeps_the_epoch, PLANTS)
 {
 	uint64_t f = make_held(w.a, "f");
 

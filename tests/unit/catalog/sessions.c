@@ -1,4 +1,4 @@
-#include "hint-server/catalog/bugs.h"
+#include "tests/planted/catalog.h"
 #include "tests/unit/catalog/world.h"
 
 TestSuite(catalog_sessions, .init = world_setup, .fini = world_teardown);
@@ -685,7 +685,7 @@ Test(catalog_sessions, a_repeated_grant_brings_its_stale_map)
 	}
 }
 
-Test(catalog_sessions, planted_bug_forgets_the_slots)
+Test(catalog_sessions, planted_bug_forgets_the_slots, PLANTS)
 {
 	struct msg op = create_in_slot(3, 10, "f");
 

@@ -8,16 +8,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/base/command.h"
+#include "cli/rescue/target.h"
 #include "common/base/bytes.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/disk/disk_uring.h"
 #include "common/wire/attr_record.h"
 #include "common/wire/msg.h"
-#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
-#include "cli/base/command.h"
-#include "cli/rescue/target.h"
+#include "tests/planted/store.h"
 
 extern const struct command command_rescue;
 
@@ -272,7 +272,7 @@ Test(rescue, a_clone_without_its_record_is_incomplete)
 	cr_assert_eq(access("to/lost+found/inode-1001.incomplete", F_OK), 0);
 }
 
-Test(rescue, an_unmarked_clone_would_pass_for_complete)
+Test(rescue, an_unmarked_clone_would_pass_for_complete, PLANTS)
 {
 	plant(STORE_BUG_CLONE_UNMARKED);
 	make_clone(true, false);

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "hint-server/catalog/bugs.h"
-#include "hint-server/quorum/bugs.h"
+#include "tests/planted/catalog.h"
+#include "tests/planted/quorum.h"
 #include "tests/unit/quorum/rig.h"
 
 static struct rig g;
@@ -177,7 +177,7 @@ Test(cluster, reads_are_never_stale)
 	cr_assert_eq(stale_reads(0), 0);
 }
 
-Test(cluster, the_test_of_stale_reads_can_fail)
+Test(cluster, the_test_of_stale_reads_can_fail, PLANTS)
 {
 	cr_assert_gt(stale_reads(HINT_BUG_READ_LOCAL), 0);
 }
@@ -221,7 +221,7 @@ Test(cluster, a_repeated_change_happens_once)
 	cr_assert_eq(made_twice(0), 0);
 }
 
-Test(cluster, the_test_of_repeated_changes_can_fail)
+Test(cluster, the_test_of_repeated_changes_can_fail, PLANTS)
 {
 	cr_assert_gt(made_twice(CATALOG_BUG_NO_SLOTS), 0);
 }

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <sys/stat.h>
 
-#include "hint-server/quorum/bugs.h"
+#include "tests/planted/quorum.h"
 #include "tests/unit/quorum/leases.h"
 
 TestSuite(leases, .fini = stop);
@@ -159,7 +159,7 @@ static unsigned recalls_missed(unsigned bug)
 	return g.client[1].recalls == 0;
 }
 
-Test(leases, the_test_of_recalls_can_fail)
+Test(leases, the_test_of_recalls_can_fail, PLANTS)
 {
 	cr_assert_eq(recalls_missed(HINT_BUG_NO_RECALL), 1);
 }

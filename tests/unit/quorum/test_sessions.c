@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <jansson.h>
 
-#include "hint-server/quorum/bugs.h"
+#include "tests/planted/quorum.h"
 #include "tests/unit/quorum/leases.h"
 
 TestSuite(sessions, .fini = stop);
@@ -84,7 +84,7 @@ Test(sessions, an_old_leader_keeps_nobody_alive)
 	cr_assert_eq(old_leader_answers(0), 0);
 }
 
-Test(sessions, the_test_of_old_leaders_can_fail)
+Test(sessions, the_test_of_old_leaders_can_fail, PLANTS)
 {
 	cr_assert_eq(old_leader_answers(HINT_BUG_OLD_LEADER_ACKS), 1);
 }

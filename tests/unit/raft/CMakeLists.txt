@@ -1,6 +1,6 @@
 if(TARGET dc_quorum_rig)
 	dc_unit_test(quorum_voter_test test_voter.c LIBS dc_quorum_rig)
-	dc_unit_test(quorum_log_test test_log.c LIBS dc_quorum_rig)
+	dc_unit_test(quorum_log_test PLANTS test_log.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_read_index_test test_read_index.c LIBS dc_raft)
 	dc_unit_test(quorum_raft_wire_test test_raft_wire.c LIBS dc_quorum_rig)
 endif()

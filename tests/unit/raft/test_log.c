@@ -4,8 +4,8 @@
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/log.h"
+#include "tests/planted/raft.h"
 #include "tests/unit/quorum/world_disk.h"
 
 #define LOG_BYTES (512u << 10)
@@ -309,7 +309,7 @@ Test(log, a_failed_sync_is_final)
 	cr_assert_eq(failures, 1);
 }
 
-Test(log, a_retried_sync_lies)
+Test(log, a_retried_sync_lies, PLANTS)
 {
 	uint64_t last;
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/mem.h"
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 struct rig rig;
 

@@ -1,6 +1,6 @@
 /* What is refused before the protocol looks at it: no session, wrong map, files not held
  * completely, bytes that make no sense. */
-#include "core-server/replica/bugs.h"
+#include "tests/planted/replica.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_guard, .init = rig_start, .fini = rig_stop);
@@ -255,7 +255,7 @@ Test(replica_guard, refuses_senseless_reads_lists_and_installs)
 }
 
 /* The planted bugs of A8 and A10 do what they say. */
-Test(replica_guard_bug, blank_counts, .fini = rig_stop)
+Test(replica_guard_bug, blank_counts, .fini = rig_stop, PLANTS)
 {
 	rig_start_with(REPLICA_BUG_BLANK_COUNTS);
 	replica_set_session(rig.replica, NSEC_NEVER, FILE_7);
@@ -264,7 +264,7 @@ Test(replica_guard_bug, blank_counts, .fini = rig_stop)
 	cr_assert_not_null(strstr(rig.log, "31#1 read_reply status=0"));
 }
 
-Test(replica_guard_bug, serves_fenced, .fini = rig_stop)
+Test(replica_guard_bug, serves_fenced, .fini = rig_stop, PLANTS)
 {
 	rig_start_with(REPLICA_BUG_SERVES_FENCED);
 	replica_set_session(rig.replica, rig.now, 0);

@@ -1,5 +1,5 @@
 /* Recovery and repair: installs, lists and the closing of the past (traps A1, A5, B2). */
-#include "core-server/replica/bugs.h"
+#include "tests/planted/replica.h"
 #include "tests/support/kv_seek.h"
 #include "tests/unit/replica/rig.h"
 
@@ -419,7 +419,7 @@ Test(replica_recovery, closes_files_with_as_many_exceptions_as_may_be)
 }
 
 /* The planted bug of B2 does what it says. */
-Test(replica_recovery_bug, install_blind, .fini = rig_stop)
+Test(replica_recovery_bug, install_blind, .fini = rig_stop, PLANTS)
 {
 	rig_start_with(REPLICA_BUG_INSTALL_BLIND);
 	rig_write(0, VERSION_NONE, ver(1, 9), 0, 1, 'a');
@@ -430,7 +430,7 @@ Test(replica_recovery_bug, install_blind, .fini = rig_stop)
 }
 
 /* The planted bug of A1 does what it says. */
-Test(replica_recovery_bug, no_closed, .fini = rig_stop)
+Test(replica_recovery_bug, no_closed, .fini = rig_stop, PLANTS)
 {
 	rig_start_with(REPLICA_BUG_NO_CLOSED);
 	rig_write(0, VERSION_NONE, ver(1, 1), 0, 1, 'a');

@@ -1,5 +1,5 @@
 /* Seals (trap A2): nothing of a lower epoch is acknowledged once a seal was answered. */
-#include "core-server/replica/bugs.h"
+#include "tests/planted/replica.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_seal, .init = rig_start, .fini = rig_stop);
@@ -115,7 +115,7 @@ Test(replica_seal, ends_reads_of_lower_epochs_on_their_way)
 }
 
 /* The planted bug of A2 does what it says. */
-Test(replica_seal_bug, ack_after_seal, .fini = rig_stop)
+Test(replica_seal_bug, ack_after_seal, .fini = rig_stop, PLANTS)
 {
 	const char *seal, *ack;
 

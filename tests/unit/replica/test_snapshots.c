@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "core-server/replica/bugs.h"
-#include "core-server/store/bugs.h"
+#include "tests/planted/replica.h"
+#include "tests/planted/store.h"
 
 #define PAGES (BLOCK_BYTES / PAGE_BYTES)
 
@@ -293,8 +293,11 @@ Test(replica_snapshots, serves_only_the_history_that_a_copy_has_brought)
 	rig_install(5, 0, ver(2, 0), 0, ver(3, 1), 5, 1, 'b');
 	cr_assert_eq(status(), STATUS_OK, "`closed` has stayed 0");
 	cr_assert(seen(0, 0, 2) == 'a' && seen(0, 0, 4) == 'b');
+}
 
-	start_again(REPLICA_BUG_STEP_ENDS_EXCEPTION);
+Test(replica_snapshots, history_that_is_served_too_early_is_noticed, PLANTS)
+{
+	plant(REPLICA_BUG_STEP_ENDS_EXCEPTION);
 	cr_assert_eq(seen_after_one_step(), 'a');
 	start_again(REPLICA_BUG_EXCEPTION_SERVES);
 	cr_assert_eq(seen_after_one_step(), 'a');
@@ -320,8 +323,11 @@ Test(replica_snapshots, keeps_the_base_of_a_clone_apart)
 	rig_zero(0, ver(1, 9), ver(3, 1), PAGE_BYTES, PAGE_BYTES);
 	cr_assert_eq(status(), STATUS_OK);
 	cr_assert(seen(0, 1, 0) == 0 && got.stamp[0] == 1, "a hole keeps its stamp");
+}
 
-	start_again(STORE_BUG_CLONE_FILLS);
+Test(replica_snapshots, a_clone_that_fills_a_page_is_noticed, PLANTS)
+{
+	plant(STORE_BUG_CLONE_FILLS);
 	cr_assert_eq(write_part_of_clone(1), STATUS_OK);
 }
 
@@ -340,6 +346,12 @@ Test(replica_snapshots, takes_and_tells_nothing_without_its_stamps)
 	cr_assert_eq(seen_after_unstamped_write(), 'a');
 	rig.env.levels.cluster = LEVEL_SNAPSHOTS - 1;
 	cr_assert_eq(seen(0, 0, 2), -STATUS_FENCED);
+}
+
+Test(replica_snapshots, missing_stamps_are_noticed, PLANTS)
+{
+	cr_assert_eq(seen_after_unstamped_write(), 'a');
+	rig.env.levels.cluster = LEVEL_SNAPSHOTS - 1;
 	plant(REPLICA_BUG_STAMPS_TOO_EARLY);
 	cr_assert_eq(seen(0, 0, 2), 'a');
 

@@ -1,5 +1,5 @@
 /* Version chains: what is accepted, what is answered, and when (trap A6). */
-#include "core-server/replica/bugs.h"
+#include "tests/planted/replica.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_write, .init = rig_start, .fini = rig_stop);
@@ -182,7 +182,7 @@ Test(replica_write, of_the_attribute_record_takes_one_page)
 }
 
 /* The planted bug of A6 does what it says: a repeat is acknowledged before it is durable. */
-Test(replica_write_bug, dup_acked_early, .fini = rig_stop)
+Test(replica_write_bug, dup_acked_early, .fini = rig_stop, PLANTS)
 {
 	rig_start_with(REPLICA_BUG_DUP_ACKED_EARLY);
 	rig_write(0, VERSION_NONE, ver(1, 1), 0, 1, 'a');

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/base/planted.h"
 #include "common/base/random.h"
 #include "common/base/trace.h"
 #include "core-server/store/format/format.h"
+#include "tests/planted/planted.h"
 #include "tests/unit/store/rig.h"
 
 #define FILES 3

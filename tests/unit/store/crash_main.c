@@ -1,11 +1,11 @@
 /* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve] [snapshots]]: runs seeds; prints those that break a
- * promise. BUG is a position in enum store_bug, from 1; 0: none. */
+ * promise. BUG is a position in enum store_bug, from 1, for store_crash_with_bugs; 0: none. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/trace.h"
-#include "core-server/store/bugs.h"
+#include "tests/planted/store.h"
 #include "tests/unit/store/crash.h"
 
 int main(int argc, char **argv)

@@ -6,9 +6,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/disk/bugs.h"
-#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
+#include "tests/planted/disk.h"
+#include "tests/planted/store.h"
 #include "tests/unit/store/crash.h"
 
 static unsigned broken(uint64_t first, uint64_t count, struct crash_options o)
@@ -120,30 +120,30 @@ Test(store_crash, keeps_every_snapshot_if_cut_off_at_every_operation)
 }
 
 /* The tests of the test. */
-Test(store_crash, finds_a_failed_sync_tried_again)
+Test(store_crash, finds_a_failed_sync_tried_again, PLANTS)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .sync_fails = true,
 	                                                  .bug = STORE_BUG_SYNC_RETRIED}), 0);
 }
 
-Test(store_crash, finds_a_sync_that_waits_for_room)
+Test(store_crash, finds_a_sync_that_waits_for_room, PLANTS)
 {
 	cr_assert_gt(broken(1, 40, (struct crash_options){.rounds = 4, .starves = true, .sync_fails = true,
 	                                                  .bug = DISK_BUG_SYNC_WAITS}), 0);
 }
 
-Test(store_crash, finds_a_refused_write_that_is_only_synced)
+Test(store_crash, finds_a_refused_write_that_is_only_synced, PLANTS)
 {
 	cr_assert_gt(broken(1, 40, (struct crash_options){.rounds = 4, .starves = true,
 	                                                  .bug = DISK_BUG_ONLY_SYNCED}), 0);
 }
 
-Test(store_crash, finds_large_writes_in_place)
+Test(store_crash, finds_large_writes_in_place, PLANTS)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bug = STORE_BUG_IN_PLACE}), 0);
 }
 
-Test(store_crash, finds_a_commit_without_its_data)
+Test(store_crash, finds_a_commit_without_its_data, PLANTS)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bug = STORE_BUG_NO_DATA_SYNC}),
 	             0);
@@ -151,7 +151,7 @@ Test(store_crash, finds_a_commit_without_its_data)
 
 /* A checkpoint's last commit takes a while: until then the journal is what a crash leaves. Replay
  * contradicts itself, and a CHECK says so. */
-Test(store_crash, finds_a_journal_cut_before_the_index_is_durable, .signal = SIGABRT)
+Test(store_crash, finds_a_journal_cut_before_the_index_is_durable, .signal = SIGABRT, PLANTS)
 {
 	broken(1, 200, (struct crash_options){.rounds = 4, .bug = STORE_BUG_EARLY_CUT});
 }
@@ -175,25 +175,25 @@ static bool is_found(enum store_bug bug, bool full_disk)
 	return WIFEXITED(status) ? WEXITSTATUS(status) == 1 : WTERMSIG(status) == SIGABRT;
 }
 
-Test(store_crash, finds_a_retained_page_that_is_overwritten_or_dropped)
+Test(store_crash, finds_a_retained_page_that_is_overwritten_or_dropped, PLANTS)
 {
 	cr_assert(is_found(STORE_BUG_PLACE_SHARED, false));
 	cr_assert(is_found(STORE_BUG_NOT_RELOGGED, false));
 }
 
-Test(store_crash, finds_a_retained_page_that_is_freed_or_mistaken)
+Test(store_crash, finds_a_retained_page_that_is_freed_or_mistaken, PLANTS)
 {
 	cr_assert(is_found(STORE_BUG_FREES_RETAINED, false));
 	cr_assert(is_found(STORE_BUG_REPLAY_DECIDES, false));
 }
 
-Test(store_crash, finds_retaining_without_space_and_pruning_that_needs_some)
+Test(store_crash, finds_retaining_without_space_and_pruning_that_needs_some, PLANTS)
 {
 	cr_assert(is_found(STORE_BUG_RETAINS_FREELY, true));
 	cr_assert(is_found(STORE_BUG_PRUNE_RESERVES, true));
 }
 
-Test(store_crash, finds_a_late_list_that_prunes_a_newer_snapshot)
+Test(store_crash, finds_a_late_list_that_prunes_a_newer_snapshot, PLANTS)
 {
 	cr_assert(is_found(STORE_BUG_NO_HORIZON, false));
 }

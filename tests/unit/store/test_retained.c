@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "core-server/store/format/format.h"
+#include "tests/planted/store.h"
 #include "tests/unit/store/suite.h"
 
 #define FILE 42
@@ -100,6 +101,10 @@ static bool format_comes_first(void)
 Test(store_retained, raises_the_format_before_its_first_stamp_and_no_sooner)
 {
 	cr_assert(format_comes_first());
+}
+
+Test(store_retained, a_format_that_stays_is_noticed, PLANTS)
+{
 	plant(STORE_BUG_FORMAT_STAYS);
 	cr_assert_not(format_comes_first());
 }
@@ -262,9 +267,10 @@ Test(store_retained, stays_damaged_until_a_copy_has_brought_all_history)
 	cr_assert(seen(0, 2) == 'a' && seen(0, 4) == 'b' && seen(0, 0) == 'c');
 	cr_assert_eq(store_retained_pages(rig.store), 2);
 	cr_assert_eq(scrub(), 0);
+}
 
-	suite_teardown();
-	suite_setup();
+Test(store_retained, a_step_that_mends_is_noticed, PLANTS)
+{
 	plant(STORE_BUG_STEP_MENDS);
 	cr_assert_eq(seen_half_copied(), 'a');
 }

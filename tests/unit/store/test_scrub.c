@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "common/base/random.h"
-#include "core-server/store/bugs.h"
 #include "core-server/store/state.h"
+#include "tests/planted/store.h"
 #include "tests/unit/store/suite.h"
 
 #define MIB (1u << 20)
@@ -174,14 +174,14 @@ Test(store_scrub, gives_way_on_a_spinning_disk_and_ends)
 	gives_way_and_ends(&spinning, commit, 10 * NSEC_SEC);
 }
 
-Test(store_scrub, a_planted_scrub_without_rests_is_noticed)
+Test(store_scrub, a_planted_scrub_without_rests_is_noticed, PLANTS)
 {
 	fill(&ssd);
 	plant_only(STORE_BUG_SCRUB_RESTLESS);
 	cr_assert_gt(scrub_beside(commit, NSEC_SEC).times, TIMES_MAX);
 }
 
-Test(store_scrub, a_planted_scrub_that_waits_for_an_idle_disk_is_noticed)
+Test(store_scrub, a_planted_scrub_that_waits_for_an_idle_disk_is_noticed, PLANTS)
 {
 	fill(&ssd);
 	plant_only(STORE_BUG_SCRUB_STARVES);

@@ -1,7 +1,7 @@
 /* Planted bugs of the volume. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum volume_bug {
 	VOLUME_BUGS = PLANTED_VOLUME,

@@ -1,7 +1,7 @@
 /* Planted bugs of the NFS server. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum nfs_bug {
 	NFS_BUGS = PLANTED_NFS,

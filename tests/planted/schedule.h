@@ -1,7 +1,7 @@
 /* Planted bugs of the scheduler. Each breaks one rule, and a scenario neighbour-* must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum schedule_bug {
 	SCHEDULE_BUGS = PLANTED_SCHEDULE,

@@ -2,7 +2,7 @@
  * The tests name them by position: bit 0 of DISTCLOUD_FS_BUGS is the first. So add new ones at the end. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum fs_bug {
 	FS_BUGS = PLANTED_FUSE,

@@ -1,7 +1,7 @@
 /* Planted bugs of the session. Each breaks one rule, and a test must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum session_bug {
 	SESSION_BUGS = PLANTED_SESSION,

@@ -1,7 +1,7 @@
 /* Planted bugs of the rules on senders. The scenario p9-impostor must find each. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum wire_bug {
 	WIRE_BUGS = PLANTED_WIRE,

@@ -1,7 +1,7 @@
 /* Planted bugs of the catalog. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum catalog_bug {
 	CATALOG_BUGS = PLANTED_CATALOG,

@@ -1,7 +1,7 @@
 /* Planted bugs of the block store. Each breaks one rule of trap A13, P7 or P13, and a test must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum store_bug {
 	STORE_BUGS = PLANTED_STORE,

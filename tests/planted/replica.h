@@ -1,7 +1,7 @@
 /* Planted bugs of the replica protocol. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum replica_bug {
 	REPLICA_BUGS = PLANTED_REPLICA,

@@ -1,7 +1,7 @@
 /* Planted bugs of writes that wait for room. Each breaks one rule of trap A13, and a test must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum disk_bug {
 	DISK_BUGS = PLANTED_DISK,

@@ -1,7 +1,7 @@
 /* Planted bugs of the hint server. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum hint_bug {
 	HINT_BUGS = PLANTED_HINT,

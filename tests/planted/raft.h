@@ -1,7 +1,7 @@
 /* Planted bugs of the voter and its log. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum raft_bug {
 	RAFT_BUGS = PLANTED_RAFT,

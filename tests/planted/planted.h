@@ -1,8 +1,8 @@
 /* Planted bugs: a test breaks one rule of a server on purpose, to prove that a checker notices.
  *
- * Each component lists its bugs in a bugs.h, and asks with PLANTED() at the place of the rule. That code is
- * part of the release, so that the simulator runs what ships, but only tests call plant(). A bug is planted
- * for the whole process: in the simulator, in every server. Plant before any thread starts. */
+ * Each component has a list of bugs here, and entries that put PLANTED() into copies of its files. Only
+ * programs whose names end in _with_bugs have these copies. A bug is planted for the whole process: in the
+ * simulator, in every server. Plant before any thread starts. */
 #pragma once
 
 #include "common/base/base.h"
@@ -28,11 +28,16 @@ enum {
 	PLANTED_END = 14 * PLANTED_RANGE,
 };
 
+extern const bool has_planted_bugs; /* this program has the copies */
 extern bool planted[PLANTED_END];
 
 #define PLANTED(bug) ((bool)__builtin_expect(planted[bug], false))
 
-/* Adds a bug to those that are planted. 0 adds none. */
+/* Marks a unit test that plants a bug: Test(suite, name, PLANTS). */
+#define PLANTS .description = PLANTS_A_BUG
+#define PLANTS_A_BUG "plants a bug"
+
+/* Adds a bug to those that are planted. 0 adds none; any other ends a program that lacks the copies. */
 void plant(unsigned bug);
 /* Removes all others first. */
 void plant_only(unsigned bug);

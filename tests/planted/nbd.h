@@ -1,7 +1,7 @@
 /* Planted bugs of the NBD server. Each breaks one rule, and the simulator must find it. */
 #pragma once
 
-#include "common/base/planted.h"
+#include "tests/planted/planted.h"
 
 enum nbd_bug {
 	NBD_BUGS = PLANTED_NBD,
