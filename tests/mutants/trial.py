@@ -23,8 +23,8 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 # seconds of the processor, and what waits for ever after so many in which none of its processes wanted that.
 PROCESSOR = 30
 ASLEEP = 20
-LOOK_EVERY = 5
-MEMORY = 4 << 30
+LOOK_EVERY = 1
+MEMORY = 4 << 30        # resident, of one process: the simulator reserves far more than it uses
 SEEDS = 60
 LONG = ("store_test", "test_replica")
 
@@ -106,7 +106,6 @@ CLIENTS = ("kernel_io", "nfs_session", "distcloud-wan")
 
 def limits() -> None:
     resource.setrlimit(resource.RLIMIT_CPU, (PROCESSOR, PROCESSOR))
-    resource.setrlimit(resource.RLIMIT_DATA, (MEMORY, MEMORY))
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     for one in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:     # what runs in the background ignores them
         signal.signal(one, signal.SIG_DFL)
@@ -130,6 +129,14 @@ def family(root: int) -> dict[int, str]:
             found[child] = state
             left.append(child)
     return found
+
+
+def resident(process: int) -> int:
+    try:
+        with open(f"/proc/{process}/statm") as f:
+            return int(f.read().split()[1]) * resource.getpagesize()
+    except OSError:
+        return 0        # it has ended
 
 
 class Tree:
@@ -272,7 +279,10 @@ class Tree:
                 try:
                     return process.wait(LOOK_EVERY)
                 except subprocess.TimeoutExpired:
-                    wanting = any(state in "RD" for state in family(process.pid).values())
+                    states = family(process.pid)
+                    if any(resident(one) > MEMORY for one in states):
+                        return -signal.SIGKILL
+                    wanting = any(state in "RD" for state in states.values())
                     asleep += 0 if wanting else LOOK_EVERY
             return None
         finally:
