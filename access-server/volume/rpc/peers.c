@@ -392,7 +392,7 @@ struct sealed rpc_recv(struct volume *v, const struct msg *m)
 		return sealed;
 	peer_get(v, m->src)->down = false;
 	if (m->type == MSG_TYPE_read_reply && m->read_reply.status == STATUS_PENDING) {
-		rpc->progressed = v->now;
+		rpc->progressed = rpc->sent_at = v->now; /* seeks must not make a silence seem usual (P6) */
 		return sealed;
 	}
 	peer_took(v, m->src, rpc->sent_at);

@@ -95,7 +95,7 @@ struct rpc {
 	struct file *f;        /* it is made under the lease on this file; otherwise NULL */
 	struct msg m;          /* its spans point to `bytes` */
 	uint8_t *bytes;        /* copies of the spans */
-	nsec_t sent_at;        /* 0: it could not be sent yet */
+	nsec_t sent_at;        /* or `progressed`; 0: it could not be sent yet */
 	nsec_t progressed;     /* of a read: when its server last told that the disk works on; or 0 */
 	nsec_t wait;
 	uint64_t end;          /* see peer_sent() */

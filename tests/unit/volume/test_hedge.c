@@ -7,11 +7,10 @@
 
 static uint64_t handle;
 
-/* 11 answers its oldest read: there is a hole. */
-static void near_answers(void)
+static void hole_answers(struct msg *q)
 {
 	static const uint8_t none[BLOCK_PAGES_MAX / 8];
-	struct msg *q = asked(MSG_TYPE_read, 11), r = {.type = MSG_TYPE_read_reply};
+	struct msg r = {.type = MSG_TYPE_read_reply};
 
 	cr_assert(q);
 	r.read_reply = (struct msg_read_reply){
@@ -19,6 +18,12 @@ static void near_answers(void)
 		.present = {none, DIV_UP(q->read.len / PAGE_BYTES, 8)}};
 	answer(q, &r);
 	pass(NSEC_MSEC);
+}
+
+/* 11 answers its oldest read: there is a hole. */
+static void near_answers(void)
+{
+	hole_answers(asked(MSG_TYPE_read, 11));
 }
 
 /* 11 usually answers within some milliseconds. */
@@ -126,17 +131,31 @@ Test(volume_hedge, a_read_is_hedged_though_the_server_answers_others)
 	}
 }
 
-/* P6: its disk seeks for seconds, and then hangs. */
-Test(volume_hedge, a_read_waits_while_its_server_tells_of_progress)
+/* Returns a read for which the disk of 11 has sought for three seconds. */
+static struct msg *long_read(void)
 {
-	struct msg q;
+	struct msg *q;
 
 	reads(handle, 0, MIB);
-	q = *asked(MSG_TYPE_read, 11);
+	q = asked(MSG_TYPE_read, 11);
 	for (unsigned i = 0; i < 30; i++) {
-		answer(&q, &(struct msg){.type = MSG_TYPE_read_reply, .read_reply.status = STATUS_PENDING});
+		answer(q, &(struct msg){.type = MSG_TYPE_read_reply, .read_reply.status = STATUS_PENDING});
 		pass(READ_PROGRESS_EVERY);
 		cr_assert_null(asked(MSG_TYPE_read, 21));
 	}
+	return q;
+}
+
+/* P6: and then it hangs. */
+Test(volume_hedge, a_read_waits_while_its_server_tells_of_progress)
+{
+	(void)long_read();
 	cr_assert_leq(hedged_after(), 500);
+}
+
+Test(volume_hedge, such_a_read_does_not_lengthen_the_wait_for_a_silent_server)
+{
+	hole_answers(long_read());
+	reads(handle, MIB, PAGE_BYTES);
+	cr_assert_leq(hedged_after(), 50);
 }
