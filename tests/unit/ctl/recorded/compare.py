@@ -3,7 +3,8 @@
 
 usage: compare.py BINDIR [--write]
 
---write makes the .txt files anew, after a change that is meant. replay.c says how to record a state.
+--write makes the .txt files anew, after a change that is meant. replay.c says how to record a state;
+edited-risks.json is site-down.json with intent logs, files in one site and other certificates put in by hand.
 """
 
 import difflib
