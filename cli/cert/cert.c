@@ -11,15 +11,15 @@
 
 #define LOOK_EVERY (100 * NSEC_MSEC)
 
-typedef char *obstacle_of(const json_t *view, bool absent_too);
+typedef char *obstacle_of(const struct cert_view *view, bool absent_too);
 
 /* The view, once nothing stands in the way; NULL, with a message that begins with `otherwise`. */
-static json_t *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, const char *otherwise)
+static struct cert_view *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, const char *otherwise)
 {
 	const nsec_t end = clock_boottime() + c->timeout;
 
 	for (;;) {
-		json_t *view = ctl_cert_view(c);
+		struct cert_view *view = ctl_cert_view(c);
 		char *why = view ? obstacle(view, absent_too) : NULL;
 		const bool late = clock_boottime() >= end;
 
@@ -28,7 +28,7 @@ static json_t *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, cons
 		if (late)
 			fprintf(stderr, "distcloud: %s: %s\n", otherwise, why);
 		mem_free(why);
-		json_decref(view);
+		cert_view_free(view);
 		if (late)
 			return NULL;
 		ask_pause(c->ask, LOOK_EVERY);
@@ -36,17 +36,17 @@ static json_t *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, cons
 }
 
 /* Ends a command: prints the view, or `text` if that is given, and releases the view. */
-static enum ctl_exit conclude(const struct ctl *c, json_t *view, const char *text)
+static enum ctl_exit conclude(const struct ctl *c, struct cert_view *view, const char *text)
 {
 	enum ctl_exit code = view ? CTL_OK : CTL_FAILED;
 
 	if (view && c->json)
-		code = ctl_print_json(view);
+		code = ctl_print_json(view->shown);
 	else if (view && text)
 		puts(text);
 	else if (view)
 		ctl_print_certs(view);
-	json_decref(view);
+	cert_view_free(view);
 	return code;
 }
 
@@ -68,13 +68,13 @@ static bool get_mode(struct ctl *c, enum tls_mode *mode, bool *own)
 {
 	const struct keyring *ring = &c->keys->ring;
 	json_t *certs = ctl_cert_order(c, "certs", NULL);
+	const json_t *row = ctl_entry(json_object_get(certs, "certs"), ring->name.id);
 	struct tls_cert ca;
 
 	ca.len = admin_get_hex(certs, "ca", ca.der, sizeof(ca.der)).len;
-	for (*mode = TLS_DEMANDED; *mode > TLS_OFF && !ctl_is(certs, "mode", tls_mode_name(*mode));)
-		(*mode)--;
+	*mode = cert_mode_of(certs) == TLS_MODE_UNKNOWN ? TLS_OFF : cert_mode_of(certs);
 	*own = ring->name.kind == SERVER_ADMIN && tls_cert_eq(&ca, &ring->trust.ca) &&
-	       !ctl_is(cert_row(certs, ring->name.id), "state", "revoked");
+	       cert_from_json(row).state != CERT_STATE_REVOKED;
 	json_decref(certs);
 	return certs != NULL;
 }
@@ -131,7 +131,7 @@ static enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
 static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
-	json_t *view;
+	struct cert_view *view;
 	bool own;
 
 	if (!get_mode(c, &mode, &own))
@@ -143,8 +143,10 @@ static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 	}
 	if (mode == TLS_OFFERED) {
 		view = await(c, cert_first_unready, true, "TLS cannot be demanded");
-		json_decref(view);
-		if (!view || !set_mode(c, TLS_DEMANDED, NULL))
+		if (!view)
+			return CTL_FAILED;
+		cert_view_free(view);
+		if (!set_mode(c, TLS_DEMANDED, NULL))
 			return CTL_FAILED;
 	}
 	return conclude(c, await(c, cert_first_unaware, false, "TLS is demanded, but not everywhere yet"),
@@ -165,7 +167,7 @@ static void drop_own(struct ctl *c)
 static enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
-	json_t *view;
+	struct cert_view *view;
 	bool own;
 
 	if (!get_mode(c, &mode, &own))
@@ -178,8 +180,10 @@ static enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
 			"TLS is only offered now: anybody may connect. Withdrawing again deletes the CA");
 	if (mode == TLS_OFFERED) {
 		view = await(c, cert_first_unaware, true, "the CA cannot be deleted");
-		json_decref(view);
-		if (!view || !set_mode(c, TLS_OFF, NULL))
+		if (!view)
+			return CTL_FAILED;
+		cert_view_free(view);
+		if (!set_mode(c, TLS_OFF, NULL))
 			return CTL_FAILED;
 	}
 	if (c->keys->ring.trust.version)
@@ -223,18 +227,19 @@ static enum ctl_exit renew_own(struct ctl *c)
 
 static bool renew_all(struct ctl *c)
 {
-	json_t *view = ctl_cert_view(c), *row;
-	bool good = view != NULL;
-	size_t i;
+	struct cert_view *view = ctl_cert_view(c);
+	bool good = true;
 
-	if (ctl_is(view, "mode", "off")) {
+	if (!view)
+		return false;
+	if (view->mode == TLS_OFF) {
 		fputs("distcloud: the cluster has no CA: run distcloud cert offer\n", stderr);
 		good = false;
 	}
-	json_array_foreach(json_object_get(view, "certs"), i, row)
-		if (good && json_object_get(row, "server") && ctl_is(row, "state", "valid"))
-			good = order_for(c, "cert-renew", (server_id_t)ctl_number(row, "id"));
-	json_decref(view);
+	FOR_EACH_IN(cert, &view->certs)
+		if (good && cert->in_status && cert->state == CERT_STATE_VALID)
+			good = order_for(c, "cert-renew", cert->id);
+	cert_view_free(view);
 	return good;
 }
 
@@ -256,7 +261,7 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 {
 	const char *done = "it is revoked";
 	server_id_t id;
-	json_t *view;
+	struct cert_view *view;
 
 	if (!parse_id(text, &id))
 		return CTL_USAGE;
@@ -268,9 +273,9 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 	if (!order_for(c, "cert-revoke", id))
 		return CTL_FAILED;
 	view = await(c, cert_first_unaware, false, "it is revoked, but not everywhere yet");
-	if (ctl_is(view, "mode", "offered"))
+	if (view && view->mode == TLS_OFFERED)
 		done = "it is revoked, but can connect in the clear until distcloud cert demand";
-	else if (json_is_true(json_object_get(cert_row(view, id), "vote")))
+	else if (view && cert_lookup(view, id)->vote)
 		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA "
 		       "(how-to/replace-the-ca.md in the manual)";
 	return conclude(c, view, done);

@@ -27,16 +27,23 @@ bool cert_restart(const struct ctl *c,
                   const struct config *server); /* silently false unless [machine] has it */
 
 /* --- cert_view.c --- */
-/* {"mode", "version", "ca": fingerprint, "certs": [{"id", "kind", "state", "machine", "generation", "issued",
- * "key", "server": its state in the status, "tls": what it answers itself}]}, with a row of state "none"
- * for each server without a certificate. NULL, with a message, if there is no leader. */
-json_t *ctl_cert_view(struct ctl *c);
-void ctl_print_certs(const json_t *view);
-json_t *cert_row(const json_t *view, server_id_t id); /* NULL: there is none */
-bool cert_server_in_service(const json_t *row);
+#define TLS_MODE_UNKNOWN ((enum tls_mode)UINT8_MAX) /* one of a later release, or there is none */
+
+struct cert_view {
+	enum tls_mode mode;
+	uint64_t version;
+	struct cert_list certs; /* also of each server that has none */
+	json_t *shown;          /* the answers, joined for printing; it has the texts of `certs` */
+};
+
+struct cert_view *ctl_cert_view(struct ctl *c); /* NULL, with a message, if there is no leader */
+void cert_view_free(struct cert_view *view);    /* NULL: nothing */
+void ctl_print_certs(const struct cert_view *view);
+const struct status_cert *cert_lookup(const struct cert_view *view, server_id_t id); /* or an empty one */
+enum tls_mode cert_mode_of(const json_t *answer);
 /* NULL, or a sentence, to be given to mem_free(), on the first server that does not use TLS as it could. */
-char *cert_first_unready(const json_t *view, bool absent_too);
+char *cert_first_unready(const struct cert_view *view, bool absent_too);
 /* The same on the first one that has not stored the present trust. */
-char *cert_first_unaware(const json_t *view, bool absent_too);
+char *cert_first_unaware(const struct cert_view *view, bool absent_too);
 /* After ctl_add_releases(): adds "tls", a notice unless it is demanded, and warnings. */
 void ctl_add_tls(struct ctl *c, struct cluster_status *status);

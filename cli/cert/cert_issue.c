@@ -265,23 +265,22 @@ static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name
 }
 
 /* It has not told of its keys in time, but the leader hears it. A new certificate would cut it off. */
-static bool runs_unheard(const json_t *row, const struct config *server)
+static bool runs_unheard(const struct status_cert *cert, const struct config *server)
 {
-	return !json_object_get(row, "tls") && ctl_is(row, "state", "valid") && cert_server_in_service(row) &&
+	return !cert->answers && cert->state == CERT_STATE_VALID && state_is_in_service(cert->server) &&
 	       files_in_use(server->directory);
 }
 
-static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const struct config *server,
+static enum ctl_exit issue_by_leader(struct ctl *c, const struct status_cert *cert, const struct config *server,
                                      const char *dir, struct keyring *ring, unsigned bad)
 {
-	const json_t *tls = json_object_get(row, "tls");
-	const uint64_t in_use = ctl_is(row, "state", "revoked") ? 0 : ctl_number(tls, "generation");
-	const bool lost = bad || (json_is_true(json_object_get(tls, "ca_key")) && !ring->has_ca_key);
+	const uint64_t in_use = cert->state == CERT_STATE_REVOKED ? 0 : cert->generation_in_use;
+	const bool lost = bad || (cert->ca_key && !ring->has_ca_key);
 	bool good;
 
 	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
 		good = renew_into(c, server, dir, in_use, ring);
-	} else if (in_use || (!lost && runs_unheard(row, server))) {
+	} else if (in_use || (!lost && runs_unheard(cert, server))) {
 		good = setup_fail("server %" PRIu32
 		                  " runs with a valid certificate: distcloud cert renew %" PRIu32
 		                  " replaces that",
@@ -310,8 +309,8 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 	static struct keyring ring;
 	const unsigned bad = cert_inspect(c, server, dir, &ring);
 	const bool repairable = cert_is_repairable(server, &ring, bad);
-	json_t *view = !repairable || cert_has_leader(c) ? ctl_cert_view(c) : NULL;
-	const bool off = view ? ctl_is(view, "mode", "off") : ring.trust.version && ring.trust.mode == TLS_OFF;
+	struct cert_view *view = !repairable || cert_has_leader(c) ? ctl_cert_view(c) : NULL;
+	const bool off = view ? view->mode == TLS_OFF : ring.trust.version && ring.trust.mode == TLS_OFF;
 	enum ctl_exit code = CTL_FAILED;
 	char why[WHY_BYTES];
 
@@ -319,7 +318,7 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 		(void)setup_fail("the cluster has no CA, so the server needs no keys: delete %s, and start it",
 		                 dir);
 	else if (view)
-		code = issue_by_leader(c, cert_row(view, server->id), server, dir, &ring, bad);
+		code = issue_by_leader(c, cert_lookup(view, server->id), server, dir, &ring, bad);
 	else if (server->kind == SERVER_HINT && !off && bad & KEYRING_CERT && !ring.has_ca_key)
 		(void)setup_fail("without a leader this needs the CA's key, which %s lacks: first repair a "
 		                 "voter that has it. If none has, stop this server, and run distcloud catalog "
@@ -327,7 +326,7 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 		                 dir, server->directory);
 	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
 		code = issue_alone(c, server, dir);
-	json_decref(view);
+	cert_view_free(view);
 	return code;
 }
 

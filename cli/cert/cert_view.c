@@ -10,7 +10,36 @@
 
 #define KEY_DIGITS_SHOWN 8
 
-json_t *cert_row(const json_t *view, server_id_t id)
+enum tls_mode cert_mode_of(const json_t *answer)
+{
+	for (enum tls_mode mode = TLS_OFF; mode <= TLS_DEMANDED; mode++)
+		if (ctl_is(answer, "mode", tls_mode_name(mode)))
+			return mode;
+	return TLS_MODE_UNKNOWN;
+}
+
+const struct status_cert *cert_lookup(const struct cert_view *view, server_id_t id)
+{
+	static const struct status_cert none = {.kind = "", .failure = ""};
+
+	FOR_EACH_IN(cert, &view->certs)
+		if (cert->id == id)
+			return cert;
+	return &none;
+}
+
+void cert_view_free(struct cert_view *view)
+{
+	if (!view)
+		return;
+	certs_free(&view->certs);
+	json_decref(view->shown);
+	mem_free(view);
+}
+
+/* --- gathering --- */
+
+static json_t *cert_row(const json_t *view, server_id_t id)
 {
 	json_t *row;
 	size_t i;
@@ -21,23 +50,36 @@ json_t *cert_row(const json_t *view, server_id_t id)
 	return NULL;
 }
 
-/* --- gathering --- */
-
 static void add_server(json_t *view, const struct status_server *server)
 {
 	json_t *row = cert_row(view, server->id);
 
 	if (!row) {
 		row = json_pack("{s:I, s:s, s:s}", "id", (json_int_t)server->id, "kind",
-		                server_kind_text(server), "state", "none");
+		                server_kind_text(server), "state", cert_state_name(CERT_STATE_NONE));
 		json_array_append_new(json_object_get(view, "certs"), row);
 	}
 	admin_put_text(row, "server", server_state_text(server));
 	json_object_set(row, "tls", json_object_get(server->other, "tls"));
 }
 
+/* Takes over `shown`. */
+static struct cert_view *read_view(json_t *shown)
+{
+	struct cert_view view = {cert_mode_of(shown), ctl_number(shown, "version"), .shown = shown};
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(shown, "certs"), i, row) {
+		const struct status_cert cert = cert_from_json(row);
+
+		LIST_ADD(&view.certs, mem_dup(&cert, sizeof(cert)));
+	}
+	return mem_dup(&view, sizeof(view));
+}
+
 /* `status` has the servers' own answers. */
-static json_t *view_of(struct ctl *c, const struct cluster_status *status)
+static struct cert_view *view_of(struct ctl *c, const struct cluster_status *status)
 {
 	uint8_t fingerprint[TLS_FINGERPRINT_BYTES];
 	json_t *view = NULL, *o;
@@ -60,13 +102,13 @@ static json_t *view_of(struct ctl *c, const struct cluster_status *status)
 		add_server(view, s);
 	FOR_EACH_IN(v, &status->votes)
 		admin_put_bool(cert_row(view, v->id), "vote", v->vote);
-	return view;
+	return read_view(view);
 }
 
-json_t *ctl_cert_view(struct ctl *c)
+struct cert_view *ctl_cert_view(struct ctl *c)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	json_t *view;
+	struct cert_view *view;
 
 	if (!status)
 		return NULL;
@@ -78,67 +120,54 @@ json_t *ctl_cert_view(struct ctl *c)
 
 /* --- judging --- */
 
-bool cert_server_in_service(const json_t *row)
+static char *about(const struct status_cert *cert, const char *what, const char *more)
 {
-	return state_is_in_service(server_state_named(ctl_text(row, "server")));
+	return mem_printf("%s server %" PRIu32 " %s%s", cert->kind, cert->id, what, more);
 }
 
-static char *about(const json_t *row, const char *what, const char *more)
+static bool counts(const struct status_cert *cert)
 {
-	return mem_printf("%s server %" PRIu64 " %s%s", ctl_text(row, "kind"), ctl_number(row, "id"), what,
-	                  more);
+	return cert->in_status && cert->state != CERT_STATE_REVOKED;
 }
 
-static bool counts(const json_t *row)
+static char *unready(const struct status_cert *cert, bool absent_too)
 {
-	return json_object_get(row, "server") && !ctl_is(row, "state", "revoked");
-}
-
-static char *unready(const json_t *row, bool absent_too)
-{
-	const json_t *tls = json_object_get(row, "tls");
+	const bool missed = !cert->answers && absent_too;
 	char *lack, *why;
 
-	if (!tls && absent_too && ctl_is(row, "state", "none"))
-		return about(row, "does not answer, and has no certificate: ",
+	if (missed && cert->state == CERT_STATE_NONE)
+		return about(cert, "does not answer, and has no certificate: ",
 		             "start it, or leave it out with distcloud cert revoke");
-	if (!tls && absent_too && (ctl_is(row, "state", "pending") || cert_server_in_service(row)))
-		return about(row, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
-	lack = problem_cert_lack(row);
-	why = lack ? about(row, lack, "") : NULL;
+	if (missed && (cert->state == CERT_STATE_PENDING || state_is_in_service(cert->server)))
+		return about(cert, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
+	lack = problem_cert_lack(cert);
+	why = lack ? about(cert, lack, "") : NULL;
 	mem_free(lack);
 	return why;
 }
 
 /* A server without a certificate is named before those that it keeps in the clear. */
-char *cert_first_unready(const json_t *view, bool absent_too)
+char *cert_first_unready(const struct cert_view *view, bool absent_too)
 {
 	char *why = NULL;
-	json_t *row;
-	size_t i;
 
 	for (unsigned valid = 0; valid < 2; valid++)
-		json_array_foreach(json_object_get(view, "certs"), i, row)
-			if (!why && counts(row) && ctl_is(row, "state", "valid") == valid)
-				why = unready(row, absent_too);
+		FOR_EACH_IN(cert, &view->certs)
+			if (!why && counts(cert) && (cert->state == CERT_STATE_VALID) == valid)
+				why = unready(cert, absent_too);
 	return why;
 }
 
-char *cert_first_unaware(const json_t *view, bool absent_too)
+char *cert_first_unaware(const struct cert_view *view, bool absent_too)
 {
-	json_t *row;
-	size_t i;
-
-	json_array_foreach(json_object_get(view, "certs"), i, row) {
-		const json_t *tls = json_object_get(row, "tls");
-
-		if (!counts(row))
+	FOR_EACH_IN(cert, &view->certs) {
+		if (!counts(cert))
 			continue;
-		if (!tls && absent_too && !ctl_is(row, "state", "none"))
-			return about(row, "does not answer: ",
+		if (!cert->answers && absent_too && cert->state != CERT_STATE_NONE)
+			return about(cert, "does not answer: ",
 			             "start it, or leave it out with distcloud cert revoke");
-		if (tls && ctl_number(tls, "stored_version") < ctl_number(view, "version"))
-			return about(row, "has not stored the change yet", "; its log may say why");
+		if (cert->answers && cert->stored_version < view->version)
+			return about(cert, "has not stored the change yet", "; its log may say why");
 	}
 	return NULL;
 }
@@ -195,13 +224,13 @@ static const struct column columns[] = {
 	{0},
 };
 
-void ctl_print_certs(const json_t *view)
+void ctl_print_certs(const struct cert_view *view)
 {
-	printf("tls:      %s\n", ctl_text(view, "mode"));
-	if (ctl_is(view, "mode", "off"))
+	printf("tls:      %s\n", ctl_text(view->shown, "mode"));
+	if (view->mode == TLS_OFF)
 		return;
-	printf("ca:       SHA-256 %s\n\n", ctl_text(view, "ca"));
-	table_print(columns, json_object_get(view, "certs"));
+	printf("ca:       SHA-256 %s\n\n", ctl_text(view->shown, "ca"));
+	table_print(columns, json_object_get(view->shown, "certs"));
 }
 
 /* --- status --- */
@@ -210,19 +239,19 @@ void ctl_print_certs(const json_t *view)
 void ctl_add_tls(struct ctl *c, struct cluster_status *status)
 {
 	bool has_ca = c->keys && c->keys->ring.cert.len > 0;
-	json_t *view = NULL;
+	struct cert_view *view = NULL;
 
 	FOR_EACH_IN(s, &status->servers)
 		has_ca |= json_object_get(s->other, "tls") &&
-		          !ctl_is(json_object_get(s->other, "tls"), "mode", "off");
+		          cert_mode_of(json_object_get(s->other, "tls")) != TLS_OFF;
 	if (has_ca && status->level >= LEVEL_TLS && !(view = view_of(c, status)))
 		return;
-	admin_put_text(status->other, "tls", view ? ctl_text(view, "mode") : "off");
-	if (ctl_is(status->other, "tls", "off"))
+	admin_put_text(status->other, "tls", view ? ctl_text(view->shown, "mode") : tls_mode_name(TLS_OFF));
+	if (!view || view->mode == TLS_OFF)
 		PROBLEM_ADD(status, TLS_OFF, .detail = status->level < LEVEL_TLS ? "after the upgrade, " : "");
 	else
-		problems_of_certs(status, json_object_get(view, "certs"));
-	if (ctl_is(status->other, "tls", "offered"))
+		problems_of_certs(status, &view->certs);
+	if (view && view->mode == TLS_OFFERED)
 		PROBLEM_ADD(status, TLS_OFFERED);
-	json_decref(view);
+	cert_view_free(view);
 }

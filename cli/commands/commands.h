@@ -34,10 +34,9 @@ char *ctl_voter_sections(const struct config *c, const struct cluster_status *st
 bool ctl_may_stop(const struct cluster_status *status, const struct status_server *server, char **why);
 /* The same for a list of entries that stop together. It says nothing of the programs on their mounts. */
 bool ctl_may_stop_all(const struct cluster_status *status, const struct server_list *servers, char **why);
-/* The files with local durability whose last commits no running core server but these may have. key: "in_use"
- * counts those whose writer is heard, and "unrecovered" the others. */
-uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *servers,
-                          const char *key);
+/* The files with local durability whose last commits no running core server but these may have. `in_use`
+ * counts those whose writer is heard, and otherwise the others. */
+uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *servers, bool in_use);
 
 /* --- site.c --- */
 json_t *ctl_site_described(const struct config *c, const char *name); /* for the verb; NULL: it has none */

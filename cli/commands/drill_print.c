@@ -71,7 +71,7 @@ void drill_print_status(const struct cluster_status *status)
 	if (running)
 		printf("drill:    running since %s: %s%s\n", date_of(running, "began_ms"),
 		       ctl_text(running, "what"),
-		       ctl_is(running, "phase", "recovery") ? "; its fault is over" : "");
+		       drill_phase_of(running) == DRILL_PHASE_RECOVERY ? "; its fault is over" : "");
 	if (passed)
 		printf("drill:    last passed %s: longest stall %.3f s, recovery %.1f s\n",
 		       date_of(passed, "time_ms"), seconds_of(passed, "stall_ms"),

@@ -50,30 +50,32 @@ char *durability_log_state(const json_t *log)
 	const char *home = ctl_text(log, "home"), *servers = home_servers(log);
 	const size_t disks = json_array_size(json_object_get(log, "servers"));
 
-	if (ctl_is(log, "state", "in-use"))
+	if (intent_state_of(log) == INTENT_IN_USE)
 		return mem_printf("access server %" PRIu64 " has its commits confirmed on %s in %s (%s)",
 		                  ctl_number(log, "writer"), disks == 1 ? "one disk" : "two disks", home,
 		                  servers);
-	if (ctl_is(log, "state", "taken-over"))
+	if (intent_state_of(log) == INTENT_TAKEN_OVER)
 		return mem_printf("taken over from %s; it is recovered when it is opened, or in the background",
 		                  home);
-	if (!ctl_is(log, "state", "waits"))
+	if (intent_state_of(log) != INTENT_WAITS)
 		return mem_printf(
 			"its writer is gone, and its last commits may be only on %s in %s: reading it "
 			"recovers them",
 			servers, home);
-	if (ctl_is(log, "cause", "silent"))
+	if (intent_cause_of(log) == INTENT_CAUSE_SILENT)
 		return mem_printf("it waits for %s in %s, silent for %" PRIu64
 		                  " s: its last commits may be only there",
 		                  servers, home, ctl_number(log, "silent_ms") / 1000);
 	return mem_printf(
 		"it waits for a takeover: its last commits may have been only on %s in %s, where %s", servers,
-		home, ctl_is(log, "cause", "new-disk") ? "the disk is new" : "its intent log has a bad page");
+		home,
+		intent_cause_of(log) == INTENT_CAUSE_NEW_DISK ? "the disk is new"
+		                                              : "its intent log has a bad page");
 }
 
 char *durability_choices(const json_t *group, const json_t *log)
 {
-	const bool silent = ctl_is(log, "cause", "silent");
+	const bool silent = intent_cause_of(log) == INTENT_CAUSE_SILENT;
 	char timed[96] = "";
 
 	if (silent && ctl_number(group, "takeover_s"))
@@ -152,7 +154,7 @@ void durability_print_group(const json_t *group)
 	print_line("group:", mem_printf("%s", ctl_text(group, "path")));
 	print_line("durability:", durability_setting(group));
 	json_array_foreach(files, i, file) {
-		all_in_use &= ctl_is(file, "state", "in-use");
+		all_in_use &= intent_state_of(file) == INTENT_IN_USE;
 		print_member(file, durability_log_state(file));
 	}
 	if (logs > i)
@@ -185,14 +187,14 @@ void durability_print_file(const json_t *group)
 	print_line("durability:", durability_setting(group));
 	if (log)
 		print_line("intent log:", durability_log_state(log));
-	if (ctl_is(log, "state", "waits"))
+	if (intent_state_of(log) == INTENT_WAITS)
 		print_line("to do:", durability_choices(group, log));
 	print_line("last takeover:", durability_last_takeover(group));
 }
 
 void durability_print_status(const struct cluster_status *status)
 {
-	const json_t *d = status_section(status, "durability"), *group, *home;
+	const json_t *d = status_section(status, "durability"), *group;
 	const uint64_t groups = status->local_groups, logs = ctl_number(d, "logs");
 	uint64_t in_use = 0;
 	size_t i;
@@ -201,8 +203,8 @@ void durability_print_status(const struct cluster_status *status)
 		return;
 	printf("local:    %" PRIu64 " %s local durability, and %" PRIu64 " %s an intent log", groups,
 	       groups == 1 ? "group has" : "groups have", logs, logs == 1 ? "file" : "files");
-	json_array_foreach(json_object_get(d, "homes"), i, home)
-		in_use += ctl_number(home, "in_use");
+	FOR_EACH_IN(home, &status->homes)
+		in_use += home->in_use;
 	if (in_use > 0)
 		printf("; the other sites are %s behind", durability_span(status->local_behind_ms));
 	if (logs > in_use + status->local_waiting)

@@ -173,12 +173,12 @@ static char *waits_for(const json_t *group)
 	const json_t *log = json_array_get(json_object_get(group, "files"), 0);
 	char *detail, *text;
 
-	if (ctl_is(log, "state", "in-use"))
+	if (intent_state_of(log) == INTENT_IN_USE)
 		return mem_printf(
 			"waiting until the last commits of %s are in another site, and access server %" PRIu64
 			" gives its intent log up; distcloud status says more",
 			ctl_text(log, "path"), ctl_number(log, "writer"));
-	if (!ctl_is(log, "state", "waits"))
+	if (intent_state_of(log) != INTENT_WAITS)
 		return mem_printf("waiting for the recovery of %s, whose writer is gone: read it to start that",
 		                  ctl_text(log, "path"));
 	detail = durability_choices(group, log);

@@ -8,21 +8,22 @@
 
 #define ASK_EVERY (100 * NSEC_MSEC)
 
-static const json_t *first_in_state(const json_t *groups, const char *state)
+static const json_t *first_in_state(const json_t *groups, enum intent_state state)
 {
 	const json_t *group, *file;
 	size_t i, k;
 
 	json_array_foreach(groups, i, group)
 		json_array_foreach(json_object_get(group, "files"), k, file)
-			if (ctl_is(file, "state", state))
+			if (intent_state_of(file) == state)
 				return file;
 	return NULL;
 }
 
 static void say_why_not(const char *given, const json_t *groups)
 {
-	const json_t *in_use = first_in_state(groups, "in-use"), *left = first_in_state(groups, "recoverable");
+	const json_t *in_use = first_in_state(groups, INTENT_IN_USE);
+	const json_t *left = first_in_state(groups, INTENT_RECOVERABLE);
 
 	fprintf(stderr, "distcloud: %s: nothing is taken over, since ", ctl_shown(given));
 	if (in_use)
@@ -50,9 +51,9 @@ static void say_cost(FILE *out, const json_t *group)
 	json_array_foreach(json_object_get(group, "files"), i, file) {
 		char *state = durability_log_state(file);
 
-		if (ctl_is(file, "state", "waits"))
+		if (intent_state_of(file) == INTENT_WAITS)
 			fprintf(out, "- %s: %s\n", ctl_text(file, "path"), state);
-		named += ctl_is(file, "state", "waits");
+		named += intent_state_of(file) == INTENT_WAITS;
 		mem_free(state);
 	}
 	if (ctl_number(group, "waiting") > named)
@@ -68,7 +69,8 @@ static bool consent(const struct ctl *c, const json_t *waiting)
 
 	json_array_foreach(waiting, i, group) {
 		say_cost(out, group);
-		may_return |= ctl_is(json_array_get(json_object_get(group, "files"), 0), "cause", "silent");
+		may_return |= intent_cause_of(json_array_get(json_object_get(group, "files"), 0)) ==
+		              INTENT_CAUSE_SILENT;
 	}
 	fprintf(out, "The files are then as a power cut could have left them.%s\n",
 	        may_return ? " Those commits stay lost if the home comes back; waiting for it loses nothing."

@@ -134,8 +134,7 @@ static char *what_waits(const struct cluster_status *status, const struct server
                         const char *site)
 {
 	const struct server_list *all = &status->servers;
-	const json_t *safety = status_section(status, "safety");
-	const char *narrow = ctl_text(json_object_get(safety, "narrow_projects"), site);
+	const char *narrow = status_site(status, site)->narrow_project;
 	const char *here = stopped->n == 1 ? "this server" : "it";
 	const unsigned sites = count(all, BY_SITE);
 
@@ -147,7 +146,7 @@ static char *what_waits(const struct cluster_status *status, const struct server
 		return mem_printf("project %s has fewer sites than the cluster: its programs may wait "
 		                  "until %s is back",
 		                  narrow, here);
-	if (sites == 2 && strcmp(ctl_text(json_object_get(safety, "policy"), "alone"), "go-on") == 0)
+	if (sites == 2 && status->alone_policy == ALONE_POLICY_GO_ON)
 		return mem_printf("the other site goes on alone where it has to: writes made until %s "
 		                  "is back would be lost with that site",
 		                  here);
@@ -195,21 +194,19 @@ static bool is_left(const struct cluster_status *status, const struct server_lis
 	return !is_among(stopped, id) && server_runs(status_find(status, id));
 }
 
-uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *stopped,
-                          const char *key)
+uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *stopped, bool in_use)
 {
-	const json_t *home, *id;
 	uint64_t n = 0;
-	size_t i, k;
 
-	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home) {
+	FOR_EACH_IN(home, &status->homes) {
 		bool here = false, elsewhere = false;
 
-		json_array_foreach(json_object_get(home, "servers"), k, id) {
-			here |= is_among(stopped, (uint64_t)json_integer_value(id));
-			elsewhere |= is_left(status, stopped, (uint64_t)json_integer_value(id));
+		for (unsigned k = 0; k < home->servers.n; k++) {
+			here |= is_among(stopped, home->servers.at[k]);
+			elsewhere |= is_left(status, stopped, home->servers.at[k]);
 		}
-		n += here && !elsewhere ? ctl_number(home, key) : 0;
+		if (here && !elsewhere)
+			n += in_use ? home->in_use : home->unrecovered;
 	}
 	return n;
 }
@@ -217,7 +214,7 @@ uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct serv
 static bool is_needed_for_logs(const struct cluster_status *status, const struct server_list *stopped,
                                char **why)
 {
-	const uint64_t n = ctl_logs_only_on(status, stopped, "unrecovered");
+	const uint64_t n = ctl_logs_only_on(status, stopped, false);
 
 	if (n > 0)
 		*why = mem_printf("it alone may have the last commits of %" PRIu64
@@ -230,7 +227,7 @@ static bool is_needed_for_logs(const struct cluster_status *status, const struct
 /* A writer that lives has these commits too, and sends them on. */
 static void add_logs_in_use(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
-	const uint64_t n = ctl_logs_only_on(status, stopped, "in_use");
+	const uint64_t n = ctl_logs_only_on(status, stopped, true);
 	char *before = *why;
 
 	if (n == 0)
@@ -245,7 +242,7 @@ static void add_logs_in_use(const struct cluster_status *status, const struct se
 static bool is_needed_alone(const struct cluster_status *status, const struct status_server *server, char **why)
 {
 	const char *site = server->site;
-	const uint64_t alone = ctl_number(json_object_get(status_section(status, "safety"), "alone"), site);
+	const uint64_t alone = status_site(status, site)->files_alone;
 
 	if (alone == 0 || server->state == SERVER_DRAINED)
 		return false;

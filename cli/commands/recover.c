@@ -102,7 +102,7 @@ static const json_t *waiting_log(const json_t *file)
 {
 	const json_t *log = json_object_get(json_object_get(file, "group"), "log");
 
-	return ctl_is(log, "state", "waits") ? log : NULL;
+	return intent_state_of(log) == INTENT_WAITS ? log : NULL;
 }
 
 /* Where more than the log is missing, a takeover does not help. */

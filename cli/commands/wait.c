@@ -40,13 +40,9 @@ static bool cores_are_known(const struct server_list *servers, char lack[LACK_BY
 
 static bool has_logs(const struct cluster_status *status, const struct status_server *core)
 {
-	const json_t *home, *id;
-	size_t i, k;
-
-	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home)
-		json_array_foreach(json_object_get(home, "servers"), k, id)
-			if (json_integer_value(id) == core->id)
-				return true;
+	FOR_EACH_IN(home, &status->homes)
+		if (ids_have(&home->servers, core->id))
+			return true;
 	return false;
 }
 

@@ -41,7 +41,7 @@ static enum server_state state_of(const json_t *server)
 
 static bool log_waits(const json_t *why)
 {
-	return ctl_is(json_object_get(json_object_get(why, "group"), "log"), "state", "waits");
+	return intent_state_of(json_object_get(json_object_get(why, "group"), "log")) == INTENT_WAITS;
 }
 
 /* --- replicas --- */

@@ -129,7 +129,7 @@ static bool finds_trouble(const struct cluster_status *status, const json_t *run
 		if (!p->drill)
 			return !say_why(why, "a real fault has appeared: %s", p->text);
 	json_array_foreach(json_object_get(running, "targets"), i, o)
-		if (!ctl_is(running, "phase", "recovery") &&
+		if (drill_phase_of(running) != DRILL_PHASE_RECOVERY &&
 		    is_in_a_home(status, (uint64_t)json_integer_value(o)))
 			return !say_why(why, "its site has become a home of local durability");
 	return false;

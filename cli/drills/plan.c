@@ -124,15 +124,13 @@ static bool cluster_allows(const struct cluster_status *status, char why[WHY_BYT
 
 /* --- the targets --- */
 
-static const json_t *home_around(const struct cluster_status *status, uint64_t server)
+static const struct status_home *home_around(const struct cluster_status *status, uint64_t server)
 {
 	const char *site = status_lookup(status, server)->site;
-	const json_t *home, *id;
-	size_t i, k;
 
-	json_array_foreach(json_object_get(status_section(status, "durability"), "homes"), i, home)
-		json_array_foreach(json_object_get(home, "servers"), k, id)
-			if (strcmp(status_lookup(status, (uint64_t)json_integer_value(id))->site, site) == 0)
+	FOR_EACH_IN(home, &status->homes)
+		for (unsigned k = 0; k < home->servers.n; k++)
+			if (strcmp(status_lookup(status, home->servers.at[k])->site, site) == 0)
 				return home;
 	return NULL;
 }
@@ -168,7 +166,6 @@ static bool keeps_majority(const struct cluster_status *status, const struct ser
 static bool targets_allow(const struct cluster_status *status, const struct server_list *targets,
                           char why[WHY_BYTES])
 {
-	const json_t *narrow = json_object_get(status_section(status, "safety"), "narrow_projects");
 	char *verdict;
 	const bool ok = ctl_may_stop_all(status, targets, &verdict) || say_why(why, "%s", verdict);
 
@@ -178,14 +175,14 @@ static bool targets_allow(const struct cluster_status *status, const struct serv
 	if (!keeps_majority(status, targets))
 		return say_why(why, "the other hint servers have no majority of the votes");
 	FOR_EACH_IN(s, targets) {
-		const json_t *home = home_around(status, s->id);
-		const char *site = s->site;
+		const struct status_home *home = home_around(status, s->id);
+		const char *site = s->site, *narrow = status_site(status, site)->narrow_project;
 
 		if (home)
-			return refuse_home(site, ctl_text(home, "path"), why);
-		if (s->kind == SERVER_CORE && *ctl_text(narrow, site))
-			return say_why(why, "project %s has fewer than three sites, and needs %s",
-			               ctl_text(narrow, site), site);
+			return refuse_home(site, home->path, why);
+		if (s->kind == SERVER_CORE && *narrow)
+			return say_why(why, "project %s has fewer than three sites, and needs %s", narrow,
+			               site);
 	}
 	return true;
 }

@@ -22,14 +22,14 @@ struct run {
 	nsec_t renew_at, broke_at, undone_at;
 	struct server_list down; /* the targets that the cluster has missed */
 	json_t *report;
-	const char *result; /* NULL: it may still pass */
+	enum drill_result result; /* 0: it may still pass */
 	char why[WHY_BYTES];
 };
 
 /* The first reason stays, but a failure outweighs an abort. */
-static bool ends(struct run *r, const char *result, const char *why)
+static bool ends(struct run *r, enum drill_result result, const char *why)
 {
-	if (!r->result || (strcmp(result, "failed") == 0 && strcmp(r->result, "aborted") == 0)) {
+	if (!r->result || (result == DRILL_RESULT_FAILED && r->result == DRILL_RESULT_ABORTED)) {
 		r->result = result;
 		say_why(r->why, "%s", why);
 	}
@@ -69,7 +69,7 @@ static bool is_allowed(struct run *r)
 
 	while (!drill_plan(r->c, r->settings, &r->plan) && clock_boottime() < end && !drill_is_interrupted())
 		ask_pause(r->c->ask, ASK_AGAIN_AFTER);
-	return !r->plan.why[0] || ends(r, "skipped", r->plan.why);
+	return !r->plan.why[0] || ends(r, DRILL_RESULT_SKIPPED, r->plan.why);
 }
 
 static void describe(struct run *r)
@@ -91,7 +91,7 @@ static bool begin(struct run *r)
 	json_t *state = drill_step(r->c, "begin", r->watch.id, json_pack("{s:O}", "drill", r->report), why);
 
 	json_decref(state);
-	return state || ends(r, "skipped", why);
+	return state || ends(r, DRILL_RESULT_SKIPPED, why);
 }
 
 /* True once the load works and every target is ready. Otherwise `lacks` says what is missing. */
@@ -103,14 +103,14 @@ static bool is_prepared(struct run *r, const struct cluster_status *status, char
 
 	load_get(r->load, &load);
 	if (load.state == LOAD_FAILED)
-		return ends(r, "skipped", load.why);
+		return ends(r, DRILL_RESULT_SKIPPED, load.why);
 	if (load.state != LOAD_WORKS)
 		return say_why(lacks, "its first write to %s has not returned", r->plan.mount);
 	FOR_EACH_IN(s, &r->plan.targets) {
 		if (drill_lists(running, "ready", s->id))
 			continue;
 		if (!drill_wake(r->c, s, lacks))
-			return ends(r, "skipped", lacks);
+			return ends(r, DRILL_RESULT_SKIPPED, lacks);
 		ready = say_why(lacks,
 		                "the machine of %s server %" PRIu32 "%s has not joined in; see "
 		                "journalctl -u distcloud-fault there",
@@ -132,7 +132,7 @@ static bool prepare(struct run *r)
 		if (ready)
 			return true;
 		if (r->result || why[0] || clock_boottime() > end)
-			return ends(r, "skipped", why[0] ? why : lacks);
+			return ends(r, DRILL_RESULT_SKIPPED, why[0] ? why : lacks);
 	}
 }
 
@@ -149,9 +149,9 @@ static void judge_load(struct run *r)
 	admin_put_text(r->report, "stalled", load.stalled);
 	say_why(why, "%s has stalled for more than %g s", load.stalled, (double)limit / NSEC_SEC);
 	if (load.state == LOAD_FAILED)
-		ends(r, "failed", load.why);
+		ends(r, DRILL_RESULT_FAILED, load.why);
 	else if (load.stall > limit && !r->result) /* with a real fault, a stall proves nothing */
-		ends(r, "failed", why);
+		ends(r, DRILL_RESULT_FAILED, why);
 }
 
 static bool has_problem(const struct cluster_status *status, const struct status_server *server)
@@ -195,19 +195,21 @@ static void watch_fault(struct run *r)
 			say_why(why, "%s server %" PRIu32 " has come back before its time",
 			        server_kind_text(back), back->id);
 		if (why[0])
-			ends(r, "aborted", why);
+			ends(r, DRILL_RESULT_ABORTED, why);
 		judge_load(r);
 		status_free(status);
 	}
 	r->undone_at = MIN(clock_boottime(), end);
 	if (!r->result && r->down.n < r->plan.targets.n)
-		ends(r, "failed", "the cluster has not noticed the fault, or it was never made");
+		ends(r, DRILL_RESULT_FAILED, "the cluster has not noticed the fault, or it was never made");
 }
 
 /* If this does not arrive, the targets end the fault by themselves. */
 static void order_undo(struct run *r)
 {
-	(void)drill_note(r->c, r->watch.id, json_pack("{s:s, s:s}", "phase", "recovery", "why", r->why));
+	(void)drill_note(r->c, r->watch.id,
+	                 json_pack("{s:s, s:s}", "phase", drill_phase_name(DRILL_PHASE_RECOVERY), "why",
+	                           r->why));
 	put_ms(r, "fault_ms", r->undone_at - r->broke_at);
 	tell(r, "the fault is being undone%s%s", r->result ? ": " : "", r->why);
 }
@@ -235,14 +237,14 @@ static bool wait_for_recovery(struct run *r)
 
 		healthy_at = !status || !status->healthy ? 0 : healthy_at ? healthy_at : now;
 		if (why[0])
-			ends(r, "aborted", why);
+			ends(r, DRILL_RESULT_ABORTED, why);
 		judge_load(r);
-		if (!healthy_at && r->result && strcmp(r->result, "aborted") == 0) {
+		if (!healthy_at && r->result == DRILL_RESULT_ABORTED) {
 			over = targets_are_back(r, status) || now - r->undone_at > RETURN_WITHIN;
 		} else if (!healthy_at && now - r->undone_at > RECOVER_WITHIN) {
 			say_why(why, "the cluster has not recovered in 10 min: %s",
 			        status ? status->health : "");
-			over = !ends(r, "failed", why);
+			over = !ends(r, DRILL_RESULT_FAILED, why);
 		}
 		status_free(status);
 		if (healthy_at && now - healthy_at >= HEALTHY_FOR) {
@@ -302,9 +304,9 @@ static void check_data(struct run *r, bool recovered)
 	admin_put(r->report, "writes", load.pages);
 	admin_put_text(r->report, "data", good ? "intact" : load.state == LOAD_WORKS ? "unchecked" : "wrong");
 	if (load.state == LOAD_FAILED)
-		ends(r, "failed", load.why);
+		ends(r, DRILL_RESULT_FAILED, load.why);
 	else if (!good && recovered)
-		ends(r, "failed", why);
+		ends(r, DRILL_RESULT_FAILED, why);
 }
 
 /* --- the whole --- */
@@ -316,8 +318,9 @@ static void carry_out(struct run *r)
 	if (prepare(r)) {
 		load_measure(r->load);
 		/* Without an answer it may have begun all the same, so it is undone like any other. */
-		if (!drill_note(r->c, r->watch.id, json_pack("{s:s}", "phase", "fault")))
-			ends(r, "aborted", "the leader has not confirmed the start of the fault");
+		if (!drill_note(r->c, r->watch.id,
+		                json_pack("{s:s}", "phase", drill_phase_name(DRILL_PHASE_FAULT))))
+			ends(r, DRILL_RESULT_ABORTED, "the leader has not confirmed the start of the fault");
 		r->broke_at = clock_boottime();
 		tell(r, "the fault begins: %s", r->plan.what);
 		watch_fault(r);
@@ -333,7 +336,7 @@ static enum ctl_exit hand_in(struct run *r)
 	char why[WHY_BYTES];
 	json_t *state;
 
-	admin_put_text(r->report, "result", r->result ? r->result : "passed");
+	admin_put_text(r->report, "result", drill_result_name(r->result ? r->result : DRILL_RESULT_PASSED));
 	admin_put_text(r->report, "why", r->why);
 	state = drill_step(r->c, "end", r->watch.id, json_pack("{s:O}", "report", r->report), why);
 	if (ctl_number(json_object_get(state, "last"), "id") == r->watch.id)
@@ -365,7 +368,7 @@ static void ask_targets(struct run *r)
 
 	FOR_EACH_IN(s, &r->plan.targets)
 		if (!r->result && !drill_wake(r->c, s, why))
-			ends(r, "skipped", why);
+			ends(r, DRILL_RESULT_SKIPPED, why);
 }
 
 /* A person hears a refusal, so only the timer's are reported. */
@@ -415,7 +418,7 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 	} else {
 		r.settings = settings_given(c, json_object_get(schedule, "settings"));
 		if (ctl_has(c, &option_on_time) && !schedule_is_due(schedule, why))
-			ends(&r, "skipped", why);
+			ends(&r, DRILL_RESULT_SKIPPED, why);
 		code = run_drill(&r);
 	}
 	json_decref(r.report);

@@ -82,8 +82,8 @@ static bool waits_for_all(struct ctl *c, struct watch *w)
 		struct cluster_status *status = watch_look(c, w, TROUBLE_LASTS, why);
 		const json_t *running = drill_running(status_section(status, "drill"), w->id);
 
-		begins = !why[0] && !w->since && ctl_is(running, "phase", "fault");
-		if (ctl_is(running, "phase", "recovery") && !why[0])
+		begins = !why[0] && !w->since && drill_phase_of(running) == DRILL_PHASE_FAULT;
+		if (drill_phase_of(running) == DRILL_PHASE_RECOVERY && !why[0])
 			say_why(why, "it is over");
 		status_free(status);
 		if (!begins)
@@ -125,7 +125,8 @@ static void hold(struct ctl *c, struct watch *w, nsec_t deadline, char why[WHY_B
 
 		c->timeout = MAX(MIN(deadline - clock_boottime(), LEADER_WITHIN), ASKS_FOR_LEAST);
 		status = watch_look(c, w, TROUBLE_LASTS, why);
-		over = ctl_is(drill_running(status_section(status, "drill"), w->id), "phase", "recovery");
+		over = drill_phase_of(drill_running(status_section(status, "drill"), w->id)) ==
+		       DRILL_PHASE_RECOVERY;
 		status_free(status);
 		if (!over && !why[0])
 			ask_pause(c->ask, MAX(MIN(deadline - clock_boottime(), LOOK_EVERY), 0));
@@ -179,7 +180,7 @@ static enum ctl_exit ctl_drill_target(struct ctl *c, const char *unused UNUSED)
 	own = own_targets(c, running);
 	w.id = ctl_number(running, "id");
 	c->timeout = LEADER_WITHIN;
-	if (ctl_is(running, "phase", "preparing") && json_array_size(own) > 0 &&
+	if (drill_phase_of(running) == DRILL_PHASE_PREPARING && json_array_size(own) > 0 &&
 	    drill_note(c, w.id, json_pack("{s:O}", "ready", own)) && waits_for_all(c, &w))
 		good = take_part(c, &w, running);
 	json_decref(own);

@@ -65,7 +65,7 @@ static bool has_ca(struct setup *s)
 	bool has = false;
 
 	while (!has && (certs = ctl_cert_order(&s->ctl, "certs", NULL))) {
-		has = ctl_is(certs, "mode", "demanded");
+		has = cert_mode_of(certs) == TLS_DEMANDED;
 		json_decref(certs);
 		if (!has && clock_boottime() > end)
 			return setup_fail("the catalog has not taken the certificate authority");

@@ -171,7 +171,7 @@ static bool certify(struct disk_work *w)
 	const struct config *server = &w->disk.server;
 	char *dir = mem_printf("%s/" KEYRING_BELOW, server->directory), why[CONFIG_PATH_MAX + 128];
 	struct keyring *ring = mem_new(sizeof(*ring));
-	bool good = !json_object_get(w->certs, "mode") || ctl_is(w->certs, "mode", "off") ||
+	bool good = !json_object_get(w->certs, "mode") || cert_mode_of(w->certs) == TLS_OFF ||
 	            files_in_use(server->directory) ||
 	            (keyring_load(ring, dir, why, sizeof(why)) == 0 && keyring_has_valid_cert(ring));
 

@@ -19,7 +19,7 @@ static bool is_only_site_of_project(struct disk_work *w, const char *site)
 	bool only = false;
 	size_t i;
 
-	if (!json_object_get(json_object_get(status_section(w->status, "safety"), "narrow_projects"), site))
+	if (!*status_site(w->status, site)->narrow_project)
 		return false;
 	only = ctl_ask_leader(&w->s->ctl, "project-list", NULL, &list) < 0;
 	json_array_foreach(json_object_get(list, "projects"), i, project) {
@@ -52,15 +52,9 @@ static const struct status_problem *too_few_copies(const struct cluster_status *
 	return NULL;
 }
 
-static bool is_rebuilding(const struct cluster_status *status, const struct status_server *server)
+static bool is_rebuilding(const struct cluster_status *status UNUSED, const struct status_server *server)
 {
-	const json_t *id;
-	size_t i;
-
-	json_array_foreach(status_section(status, "rebuilding"), i, id)
-		if ((uint64_t)json_integer_value(id) == server->id)
-			return true;
-	return false;
+	return server->rebuilding;
 }
 
 /* If more files await repair than the status looks at, it names every disk that was ever new. It stays so if
@@ -81,7 +75,7 @@ static void settle_rebuilding(struct disk_work *w)
 		json_decref(args);
 	} while (rc == 0 && after != 0);
 	if (rc == 0)
-		json_object_set(w->status->other, "rebuilding", ids);
+		status_take_rebuilding(w->status, ids);
 	json_decref(ids);
 }
 
@@ -103,7 +97,6 @@ other_core(const struct cluster_status *status, const struct status_server *own,
  * NULL, or why the old one may have the last copy of something; mem_free() it. */
 static char *find_risk(struct disk_work *w)
 {
-	const json_t *safety = status_section(w->status, "safety");
 	const struct status_server *own = disk_entry(w->status, &w->disk), *down, *rebuilding;
 	const struct status_problem *few = too_few_copies(w->status);
 	const char *site;
@@ -116,7 +109,7 @@ static char *find_risk(struct disk_work *w)
 	rebuilding = other_core(w->status, own, is_rebuilding);
 	if (w->status->copies == 1)
 		return mem_printf("files have only one copy");
-	if (ctl_number(json_object_get(safety, "alone"), site) > 0)
+	if (status_site(w->status, site)->files_alone > 0)
 		return mem_printf("files depend on %s alone", site);
 	if (down)
 		return mem_printf("core server %" PRIu32 "%s does not serve either", down->id,
@@ -140,7 +133,7 @@ static char *find_risk(struct disk_work *w)
 static bool has_no_last_commits(struct disk_work *w)
 {
 	struct server_list own = status_only(w->status, w->disk.server.id);
-	const uint64_t n = ctl_logs_only_on(w->status, &own, "unrecovered");
+	const uint64_t n = ctl_logs_only_on(w->status, &own, false);
 
 	mem_free(own.at);
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
@@ -156,9 +149,12 @@ static bool has_no_last_commits(struct disk_work *w)
 
 static bool may_give_up_old(struct disk_work *w)
 {
+	bool rebuilding = false;
 	char *risk;
 
-	if (json_array_size(status_section(w->status, "rebuilding")) > 0)
+	FOR_EACH_IN(s, &w->status->servers)
+		rebuilding |= s->rebuilding;
+	if (rebuilding)
 		settle_rebuilding(w);
 	risk = find_risk(w);
 	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
@@ -302,9 +298,8 @@ static enum ctl_exit in_place(struct disk_work *w)
  * for a dead disk, the drain lets them go on without it, and the leader has to ask for that. */
 static bool costs_nothing(const struct disk_work *w, const struct status_server *old)
 {
-	const json_t *safety = status_section(w->status, "safety");
 	const bool flushes_wait = w->status->sites == 2
-	                                  ? !ctl_is(json_object_get(safety, "policy"), "alone", "go-on")
+	                                  ? w->status->alone_policy != ALONE_POLICY_GO_ON
 	                                  : w->status->sites == 1 && w->status->machines == 2;
 
 	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&

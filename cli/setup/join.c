@@ -226,20 +226,19 @@ static void say_what_follows(const struct setup *s, const struct cluster_status 
 /* A voter that is up and has not said that it has the CA's key, while another one has it; 0: none. */
 static uint64_t voter_without_key(struct setup *s)
 {
-	json_t *view = ctl_cert_view(&s->ctl), *row;
+	struct cert_view *view = ctl_cert_view(&s->ctl);
 	uint64_t id = 0;
 	bool some = false;
-	size_t i;
 
-	json_array_foreach(json_object_get(view, "certs"), i, row) {
-		const json_t *tls = json_object_get(row, "tls");
-
-		if (json_is_true(json_object_get(tls, "ca_key")))
+	if (!view)
+		return 0;
+	FOR_EACH_IN(cert, &view->certs) {
+		if (cert->ca_key)
 			some = true;
-		else if ((tls || cert_server_in_service(row)) && json_is_true(json_object_get(row, "vote")))
-			id = ctl_number(row, "id");
+		else if ((cert->answers || state_is_in_service(cert->server)) && cert->vote)
+			id = cert->id;
 	}
-	json_decref(view);
+	cert_view_free(view);
 	return some ? id : 0;
 }
 

@@ -187,12 +187,10 @@ static bool wait_for_drains(struct setup *s)
 	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
-		const json_t *moves = status_section(status, "moves");
-
-		if (clock_boottime() >= say_at && json_is_true(json_object_get(moves, "counted"))) {
+		if (clock_boottime() >= say_at && status->moves_counted) {
 			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
 			          status->files_to_move,
-			          ctl_number(moves, "files_stuck") ? ", and some cannot: see distcloud status"
+			          status->files_stuck ? ", and some cannot: see distcloud status"
 			                                           : "");
 			say_at = clock_boottime() + SAY_EVERY;
 		}

@@ -86,8 +86,9 @@ static void find_admins(struct removal *r)
 	size_t i;
 
 	json_array_foreach(cert_list(r), i, cert) {
-		if (!name[0] || !ctl_is(cert, "machine", name) || ctl_is(cert, "state", "revoked") ||
-		    is_here(r, id_of(cert)) || servers_find(r->servers, id_of(cert)))
+		if (!name[0] || !ctl_is(cert, "machine", name) ||
+		    cert_from_json(cert).state == CERT_STATE_REVOKED || is_here(r, id_of(cert)) ||
+		    servers_find(r->servers, id_of(cert)))
 			continue;
 		if (ctl_number(cert, "kind") == SERVER_ADMIN)
 			json_array_append(r->admins, cert);
@@ -142,7 +143,7 @@ static bool has_kind(const struct removal *r, enum server_kind kind)
 /* Its drain would never end. */
 static bool is_not_needed(const struct removal *r)
 {
-	const uint64_t logs = ctl_logs_only_on(r->status, r->servers, "unrecovered");
+	const uint64_t logs = ctl_logs_only_on(r->status, r->servers, false);
 
 	if (logs > 0)
 		return setup_fail(
@@ -168,7 +169,7 @@ static bool can_leave(const struct removal *r)
 	json_array_foreach(cert_list(r), i, cert) {
 		if (!ctl_is(cert, "machine", name) || ctl_number(cert, "kind") != SERVER_ADMIN)
 			continue;
-		if (!ctl_is(cert, "state", "revoked"))
+		if (cert_from_json(cert).state != CERT_STATE_REVOKED)
 			return true;
 		revoked = true;
 	}

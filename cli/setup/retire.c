@@ -65,18 +65,17 @@ bool retire_wait(struct setup *s, const struct server_list *servers)
 	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && first_with_data(status, servers)) {
-		const json_t *moves = status_section(status, "moves");
 		const struct status_problem *stall = setup_stall(status);
 		const uint64_t left = status->files_to_move;
 
 		if (stall)
 			setup_say_progress(s, &progress, "%s; see distcloud status", stall->text);
-		else if (!json_is_true(json_object_get(moves, "counted")))
+		else if (!status->moves_counted)
 			setup_say_progress(s, &progress, "counting the files that have to move");
 		else
 			setup_say_progress(s, &progress, "%" PRIu64 " %s to move%s", left,
 			                   left == 1 ? "file still has" : "files still have",
-			                   ctl_number(moves, "files_stuck") ? ", and some cannot" : "");
+			                   status->files_stuck ? ", and some cannot" : "");
 		status_free(status);
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
@@ -89,7 +88,7 @@ bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id)
 	const json_t *cert = ctl_entry(json_object_get(certs, "certs"), id);
 	json_t *reply;
 
-	if (!cert || ctl_is(cert, "state", "revoked"))
+	if (!cert || cert_from_json(cert).state == CERT_STATE_REVOKED)
 		return true;
 	reply = ctl_cert_order(&s->ctl, "cert-revoke", json_pack("{s:I}", "id", (json_int_t)id));
 	json_decref(reply);

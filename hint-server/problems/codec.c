@@ -29,6 +29,36 @@ static const char *const abouts[] = {
 	[ABOUT_VOTES] = "votes", [ABOUT_DATA] = "data",           [ABOUT_ACCESS] = "access",
 	[ABOUT_SPACE] = "space", [ABOUT_PLACEMENT] = "placement", [ABOUT_PROJECT] = "project",
 };
+static const char *const cert_states[] = {
+	[CERT_STATE_NONE] = "none",         [CERT_STATE_PENDING] = "pending", [CERT_STATE_VALID] = "valid",
+	[CERT_STATE_RENEWING] = "renewing", [CERT_STATE_REVOKED] = "revoked",
+};
+static const char *const intent_states[] = {
+	[INTENT_IN_USE] = "in-use",
+	[INTENT_RECOVERABLE] = "recoverable",
+	[INTENT_WAITS] = "waits",
+	[INTENT_TAKEN_OVER] = "taken-over",
+};
+static const char *const intent_causes[] = {
+	[INTENT_CAUSE_SILENT] = "silent",
+	[INTENT_CAUSE_NEW_DISK] = "new-disk",
+	[INTENT_CAUSE_BAD_PAGE] = "bad-page",
+};
+static const char *const drill_phases[] = {
+	[DRILL_PHASE_PREPARING] = "preparing",
+	[DRILL_PHASE_FAULT] = "fault",
+	[DRILL_PHASE_RECOVERY] = "recovery",
+};
+static const char *const drill_results[] = {
+	[DRILL_RESULT_PASSED] = "passed",
+	[DRILL_RESULT_FAILED] = "failed",
+	[DRILL_RESULT_ABORTED] = "aborted",
+	[DRILL_RESULT_SKIPPED] = "skipped",
+};
+static const char *const alone_policies[] = {
+	[ALONE_POLICY_WAIT] = "wait",
+	[ALONE_POLICY_GO_ON] = "go-on",
+};
 static const char *const codes[] = {
 #define X(name, code, severity, about, text, remedy) [PROBLEM_##name] = (code),
 	PROBLEMS(X)
@@ -41,6 +71,12 @@ enum type {
 	TYPE_GOAL,
 	TYPE_SEVERITY,
 	TYPE_ABOUT,
+	TYPE_CERT,
+	TYPE_INTENT,
+	TYPE_CAUSE,
+	TYPE_PHASE,
+	TYPE_RESULT,
+	TYPE_ALONE,
 	TYPE_CODE, /* up to here: enums, each as an unsigned */
 	TYPE_ID,
 	TYPE_IDS,
@@ -54,9 +90,18 @@ static const struct {
 	const char *const *name;
 	unsigned n;
 } enums[] = {
-	[TYPE_KIND] = {kinds, ARRAY_LEN(kinds)},    [TYPE_STATE] = {states, ARRAY_LEN(states)},
-	[TYPE_GOAL] = {goals, ARRAY_LEN(goals)},    [TYPE_SEVERITY] = {severities, ARRAY_LEN(severities)},
-	[TYPE_ABOUT] = {abouts, ARRAY_LEN(abouts)}, [TYPE_CODE] = {codes, ARRAY_LEN(codes)},
+	[TYPE_KIND] = {kinds, ARRAY_LEN(kinds)},
+	[TYPE_STATE] = {states, ARRAY_LEN(states)},
+	[TYPE_GOAL] = {goals, ARRAY_LEN(goals)},
+	[TYPE_SEVERITY] = {severities, ARRAY_LEN(severities)},
+	[TYPE_ABOUT] = {abouts, ARRAY_LEN(abouts)},
+	[TYPE_CODE] = {codes, ARRAY_LEN(codes)},
+	[TYPE_CERT] = {cert_states, ARRAY_LEN(cert_states)},
+	[TYPE_INTENT] = {intent_states, ARRAY_LEN(intent_states)},
+	[TYPE_CAUSE] = {intent_causes, ARRAY_LEN(intent_causes)},
+	[TYPE_PHASE] = {drill_phases, ARRAY_LEN(drill_phases)},
+	[TYPE_RESULT] = {drill_results, ARRAY_LEN(drill_results)},
+	[TYPE_ALONE] = {alone_policies, ARRAY_LEN(alone_policies)},
 };
 
 static const char *name_of(enum type type, unsigned value)
@@ -145,6 +190,59 @@ const char *severity_name(enum severity s)
 	return name_of(TYPE_SEVERITY, s);
 }
 
+const char *cert_state_name(enum cert_state state)
+{
+	return name_of(TYPE_CERT, state);
+}
+
+/* 0 if it does not know the name. */
+static unsigned value_at(enum type type, const json_t *o, const char *key)
+{
+	unsigned value;
+
+	return value_of(type, json_string_value(json_object_get(o, key)), &value) ? value : 0;
+}
+
+const char *intent_state_name(enum intent_state state)
+{
+	return name_of(TYPE_INTENT, state);
+}
+
+enum intent_state intent_state_of(const json_t *log)
+{
+	return (enum intent_state)value_at(TYPE_INTENT, log, "state");
+}
+
+const char *intent_cause_name(enum intent_cause cause)
+{
+	return name_of(TYPE_CAUSE, cause);
+}
+
+enum intent_cause intent_cause_of(const json_t *log)
+{
+	return (enum intent_cause)value_at(TYPE_CAUSE, log, "cause");
+}
+
+const char *drill_phase_name(enum drill_phase phase)
+{
+	return name_of(TYPE_PHASE, phase);
+}
+
+enum drill_phase drill_phase_of(const json_t *running)
+{
+	return (enum drill_phase)value_at(TYPE_PHASE, running, "phase");
+}
+
+const char *drill_result_name(enum drill_result result)
+{
+	return name_of(TYPE_RESULT, result);
+}
+
+enum drill_result drill_result_of(const json_t *report)
+{
+	return (enum drill_result)value_at(TYPE_RESULT, report, "result");
+}
+
 /* --- fields --- */
 
 /* A table of these ends with one that has no key. */
@@ -164,22 +262,39 @@ static const struct field vote_fields[] = {VOTE_FIELDS(X){0}};
 #define X(type, member, key) FIELD(struct status_problem, type, member, key)
 static const struct field problem_fields[] = {PROBLEM_FIELDS(X){0}};
 #undef X
+#define X(type, member, key) FIELD(struct status_home, type, member, key)
+static const struct field home_fields[] = {HOME_FIELDS(X){0}};
+#undef X
+#define X(type, member, key) FIELD(struct status_cert, type, member, key)
+static const struct field cert_fields[] = {CERT_FIELDS(X){0}};
+#undef X
 #define X(type, member, key) FIELD(struct cluster_status, type, member, key)
 static const struct field cluster_fields[] = {CLUSTER_FIELDS(X){0}};
 #undef X
 
-/* The object that has the last part of *key, which becomes that part. make: adds the objects on the way. */
-static json_t *parent_of(json_t *o, const char **key, bool make)
+/* The object that has the last part of *key, which becomes that part. It adds the objects on the way. */
+static json_t *parent_of(json_t *o, const char **key)
 {
 	for (const char *dot; (dot = strchr(*key, '.')); *key = dot + 1) {
 		char part[KEY_BYTES];
 
 		snprintf(part, sizeof(part), "%.*s", (int)(dot - *key), *key);
-		if (make && !json_object_get(o, part))
+		if (!json_object_get(o, part))
 			(void)json_object_set_new(o, part, json_object());
 		o = json_object_get(o, part);
 	}
 	return o;
+}
+
+static const json_t *value_in(const json_t *o, const char *key)
+{
+	for (const char *dot; (dot = strchr(key, '.')); key = dot + 1) {
+		char part[KEY_BYTES];
+
+		snprintf(part, sizeof(part), "%.*s", (int)(dot - key), key);
+		o = json_object_get(o, part);
+	}
+	return json_object_get(o, key);
 }
 
 static bool read_id(const json_t *value, server_id_t *out)
@@ -223,6 +338,12 @@ static bool read_value(enum type type, const json_t *value, void *member)
 	case TYPE_GOAL:
 	case TYPE_SEVERITY:
 	case TYPE_ABOUT:
+	case TYPE_CERT:
+	case TYPE_INTENT:
+	case TYPE_CAUSE:
+	case TYPE_PHASE:
+	case TYPE_RESULT:
+	case TYPE_ALONE:
 	case TYPE_CODE:
 		break;
 	}
@@ -230,18 +351,14 @@ static bool read_value(enum type type, const json_t *value, void *member)
 }
 
 /* only: if not NULL, just the fields of that key and within it. */
-static void read_fields(const struct field *fields, void *entry, json_t *o, const char *only)
+static void read_fields(const struct field *fields, void *entry, const json_t *o, const char *only)
 {
 	for (const struct field *f = fields; f->key; f++) {
 		const size_t len = strcspn(f->key, ".");
-		const char *key = f->key;
-		const json_t *parent;
 
-		if (only && (strlen(only) != len || strncmp(key, only, len) != 0))
+		if (only && (strlen(only) != len || strncmp(f->key, only, len) != 0))
 			continue;
-		parent = parent_of(o, &key, false);
-		*((bool *)entry + f->has) =
-			read_value(f->type, json_object_get(parent, key), (char *)entry + f->value);
+		*((bool *)entry + f->has) = read_value(f->type, value_in(o, f->key), (char *)entry + f->value);
 	}
 }
 
@@ -274,6 +391,12 @@ static json_t *value_json(enum type type, const void *member)
 	case TYPE_GOAL:
 	case TYPE_SEVERITY:
 	case TYPE_ABOUT:
+	case TYPE_CERT:
+	case TYPE_INTENT:
+	case TYPE_CAUSE:
+	case TYPE_PHASE:
+	case TYPE_RESULT:
+	case TYPE_ALONE:
 	case TYPE_CODE:
 		break;
 	}
@@ -290,7 +413,7 @@ static json_t *write_fields(const struct field *fields, const void *entry, const
 
 		if (!*((const bool *)entry + f->has))
 			continue;
-		parent = parent_of(o, &key, true);
+		parent = parent_of(o, &key);
 		(void)json_object_set_new(parent, key, value_json(f->type, (const char *)entry + f->value));
 	}
 	return o;
@@ -332,6 +455,23 @@ void status_take_texts(struct cluster_status *status, struct text_list *list, co
 	}
 }
 
+void status_take_rebuilding(struct cluster_status *status, const json_t *ids)
+{
+	FOR_EACH_IN(s, &status->servers) {
+		s->rebuilding = false;
+		for (size_t i = 0; i < json_array_size(ids); i++)
+			s->rebuilding |= json_integer_value(json_array_get(ids, i)) == s->id;
+	}
+}
+
+struct status_cert cert_from_json(const json_t *row)
+{
+	struct status_cert cert = {0};
+
+	read_fields(cert_fields, &cert, row, NULL);
+	return cert;
+}
+
 /* Moves that array from the status' `other` to the object `lists`. NULL: it has none. */
 static const json_t *detach(struct cluster_status *status, const char *key, json_t *lists)
 {
@@ -368,6 +508,29 @@ static void read_votes(struct cluster_status *status, const json_t *array)
 	}
 }
 
+static void read_homes(struct cluster_status *status, const json_t *array)
+{
+	if (json_is_array(array))
+		LIST_BEGIN(&status->homes);
+	for (size_t i = 0; i < json_array_size(array); i++) {
+		struct status_home *home = status_add_home(status);
+
+		home->other = json_incref(json_array_get(array, i));
+		read_fields(home_fields, home, home->other, NULL);
+	}
+}
+
+static void read_site_risks(struct cluster_status *status, const json_t *safety)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(json_object_get(safety, "alone"), name, value)
+		(void)read_value(TYPE_NUMBER, value, &status_add_site(status, name)->files_alone);
+	json_object_foreach(json_object_get(safety, "narrow_projects"), name, value)
+		(void)read_value(TYPE_TEXT, value, &status_add_site(status, name)->narrow_project);
+}
+
 static void read_problems(struct cluster_status *status, struct problem_list *list, const json_t *array)
 {
 	if (array)
@@ -402,6 +565,9 @@ struct cluster_status *status_from_json(json_t *o)
 	read_texts(status, &status->warnings, detach(status, "warnings", lists));
 	read_texts(status, &status->notices, detach(status, "notices", lists));
 	json_decref(lists);
+	read_homes(status, json_object_get(status_section(status, "durability"), "homes"));
+	read_site_risks(status, status_section(status, "safety"));
+	status_take_rebuilding(status, status_section(status, "rebuilding"));
 	return status;
 }
 
@@ -422,6 +588,15 @@ static json_t *votes_to_json(const struct vote_list *votes)
 
 	FOR_EACH_IN(v, votes)
 		(void)json_array_append_new(array, write_fields(vote_fields, v, v->other));
+	return array;
+}
+
+static json_t *homes_to_json(const struct home_list *homes)
+{
+	json_t *array = json_array();
+
+	FOR_EACH_IN(home, homes)
+		(void)json_array_append_new(array, write_fields(home_fields, home, home->other));
 	return array;
 }
 
@@ -456,6 +631,9 @@ json_t *status_to_json(const struct cluster_status *status)
 		(void)json_object_set_new(o, "servers", servers_to_json(&status->servers));
 	if (status->votes.at)
 		(void)json_object_set_new(o, "votes", votes_to_json(&status->votes));
+	if (status->homes.at)
+		(void)json_object_set_new(json_object_get(o, "durability"), "homes",
+		                          homes_to_json(&status->homes));
 	if (status->checks.at)
 		(void)json_object_set_new(o, "checks", problems_to_json(&status->checks));
 	if (status->problems.at)

@@ -18,6 +18,8 @@ void server_take(struct status_server *s, const char *key, json_t *value);
 /* These append the items of an array to one of the status' lists, if it has that list. */
 void status_take_problems(struct cluster_status *status, struct problem_list *list, const json_t *array);
 void status_take_texts(struct cluster_status *status, struct text_list *list, const json_t *array);
+void status_take_rebuilding(struct cluster_status *status, const json_t *ids); /* exactly these servers are */
+struct status_cert cert_from_json(const json_t *row); /* its texts stay in the row, which may be NULL */
 
 /* A part of the status without a struct, such as "moves". NULL if it has none, or is NULL itself. */
 static inline json_t *status_section(const struct cluster_status *status, const char *key)
@@ -38,5 +40,17 @@ const char *vote_goal_name(enum hint_goal goal);
 bool vote_goal_named(const char *name, enum hint_goal *out); /* false: there is no such goal */
 const char *problem_code_name(enum problem_code code);
 const char *severity_name(enum severity s);
+
+const char *cert_state_name(enum cert_state state);
+const char *intent_state_name(enum intent_state state);
+const char *intent_cause_name(enum intent_cause cause);
+const char *drill_phase_name(enum drill_phase phase);
+const char *drill_result_name(enum drill_result result);
+
+/* Of an object in an answer or in the catalog, which may be NULL. */
+enum intent_state intent_state_of(const json_t *log);
+enum intent_cause intent_cause_of(const json_t *log);
+enum drill_phase drill_phase_of(const json_t *running);
+enum drill_result drill_result_of(const json_t *report);
 
 bool problem_is_stall(const struct status_problem *p); /* of a repair or move; a later release may have more */

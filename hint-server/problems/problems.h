@@ -39,10 +39,9 @@ struct status_problem *problem_check(struct cluster_status *status, const struct
 void problems_sum_up(struct cluster_status *status); /* sets the health after `checks` was changed directly */
 
 /* --- certs.c --- */
-/* A row is {"id", "state" and "generation" of its certificate in the catalog, "vote", "tls": what that server
- * says of its keys, if it answers}. */
-void problems_of_certs(struct cluster_status *status, const json_t *rows);
-char *problem_cert_lack(const json_t *row); /* NULL, or what follows the server's name; mem_free() it */
+void problems_of_certs(struct cluster_status *status, const struct cert_list *certs);
+/* NULL, or what follows the server's name; mem_free() it. */
+char *problem_cert_lack(const struct status_cert *cert);
 
 /* --- merge.c --- */
 /* Replaces the checks of servers that are down by one for their site or machine, if all of its servers are. */

@@ -23,10 +23,13 @@ struct status_part {
 #define EMPTY_GOAL(member)
 #define EMPTY_CODE(member)
 #define EMPTY_ABOUT(member)
+#define EMPTY_ALONE(member)
 #define X(type, member, key) EMPTY_##type(member)
 static const struct status_server empty_server = {SERVER_FIELDS(X)};
 static const struct status_vote empty_vote = {VOTE_FIELDS(X)};
 static const struct status_problem empty_problem = {PROBLEM_FIELDS(X)};
+static const struct status_home empty_home = {HOME_FIELDS(X)};
+static const struct status_site empty_site = {.name = "", .narrow_project = ""};
 static const struct cluster_status empty_status = {CLUSTER_FIELDS(X)};
 #undef X
 
@@ -65,6 +68,8 @@ void status_free(struct cluster_status *status)
 	mem_free(status->problems.at);
 	mem_free(status->warnings.at);
 	mem_free(status->notices.at);
+	mem_free(status->homes.at);
+	mem_free(status->site_risks.at);
 	mem_free(status->own_health);
 	json_decref(status->other);
 	mem_free(status);
@@ -111,6 +116,58 @@ struct status_problem *status_new_problem(struct cluster_status *status)
 
 	own(status, p, &p->other);
 	return p;
+}
+
+struct status_home *status_add_home(struct cluster_status *status)
+{
+	struct status_home *home = mem_dup(&empty_home, sizeof(*home));
+
+	own(status, home, &home->other);
+	LIST_ADD(&status->homes, home);
+	return home;
+}
+
+static struct status_site *find_site(const struct cluster_status *status, const char *name)
+{
+	FOR_EACH_IN(site, &status->site_risks)
+		if (strcmp(site->name, name) == 0)
+			return site;
+	return NULL;
+}
+
+struct status_site *status_add_site(struct cluster_status *status, const char *name)
+{
+	struct status_site *site = find_site(status, name);
+
+	if (site)
+		return site;
+	site = mem_dup(&empty_site, sizeof(*site));
+	site->name = status_keep(status, name);
+	own(status, site, NULL);
+	LIST_ADD(&status->site_risks, site);
+	return site;
+}
+
+const struct status_site *status_site(const struct cluster_status *status, const char *name)
+{
+	const struct status_site *site = status ? find_site(status, name) : NULL;
+
+	return site ? site : &empty_site;
+}
+
+bool ids_have(const struct server_ids *ids, uint64_t id)
+{
+	for (unsigned i = 0; i < ids->n; i++)
+		if (ids->at[i] == id)
+			return true;
+	return false;
+}
+
+void certs_free(struct cert_list *certs)
+{
+	FOR_EACH_IN(cert, certs)
+		mem_free(cert);
+	mem_free(certs->at);
 }
 
 struct status_server *servers_find(const struct server_list *list, uint64_t id)

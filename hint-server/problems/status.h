@@ -46,6 +46,34 @@ enum problem_code {
 #undef X
 };
 
+/* Of the following, UNKNOWN is one of a later release, or there is none. */
+
+enum cert_state {
+	CERT_STATE_UNKNOWN,
+	CERT_STATE_NONE, /* the server has never had a certificate */
+	CERT_STATE_PENDING,
+	CERT_STATE_VALID,
+	CERT_STATE_RENEWING,
+	CERT_STATE_REVOKED,
+};
+
+/* Of a file's intent log, and why it waits. */
+enum intent_state { INTENT_UNKNOWN, INTENT_IN_USE, INTENT_RECOVERABLE, INTENT_WAITS, INTENT_TAKEN_OVER };
+enum intent_cause { INTENT_CAUSE_UNKNOWN, INTENT_CAUSE_SILENT, INTENT_CAUSE_NEW_DISK, INTENT_CAUSE_BAD_PAGE };
+
+enum drill_phase { DRILL_PHASE_UNKNOWN, DRILL_PHASE_PREPARING, DRILL_PHASE_FAULT, DRILL_PHASE_RECOVERY };
+
+enum drill_result {
+	DRILL_RESULT_UNKNOWN,
+	DRILL_RESULT_PASSED,
+	DRILL_RESULT_FAILED,
+	DRILL_RESULT_ABORTED,
+	DRILL_RESULT_SKIPPED,
+};
+
+/* What one of two data sites does without the other. */
+enum alone_policy { ALONE_POLICY_UNKNOWN, ALONE_POLICY_WAIT, ALONE_POLICY_GO_ON };
+
 /* --- entries --- */
 
 #define STATUS_IDS_MAX 32
@@ -67,6 +95,8 @@ struct server_ids {
 #define STATUS_TYPE_CODE enum problem_code
 #define STATUS_TYPE_SEVERITY enum severity /* one of a later release counts as an error */
 #define STATUS_TYPE_ABOUT enum problem_about
+#define STATUS_TYPE_CERT enum cert_state
+#define STATUS_TYPE_ALONE enum alone_policy
 
 /* clang-format off */
 #define STATUS_MEMBER(type, member, key) STATUS_TYPE_##type member;
@@ -110,6 +140,7 @@ struct server_ids {
 
 struct status_server {
 	STATUS_MEMBERS(SERVER_FIELDS);
+	bool rebuilding; /* its disk is new, and lacks replicas; see status_take_rebuilding() */
 };
 
 #define VOTE_FIELDS(X) \
@@ -149,6 +180,46 @@ struct status_problem {
 	STATUS_MEMBERS(PROBLEM_FIELDS);
 };
 
+/* Core servers that confirm commits by intent logs, and the number of their files. */
+#define HOME_FIELDS(X) \
+	X(IDS, servers, "servers") \
+	X(NUMBER, in_use, "in_use") /* their writer is heard */ \
+	X(NUMBER, unrecovered, "unrecovered") \
+	X(TEXT, path, "path") /* of one group */
+
+struct status_home {
+	STATUS_MEMBERS(HOME_FIELDS);
+};
+
+/* A certificate in the catalog, beside what is known of its server. */
+#define CERT_FIELDS(X) \
+	X(ID, id, "id") \
+	X(TEXT, kind, "kind") \
+	X(CERT, state, "state") \
+	X(NUMBER, generation, "generation") \
+	X(EXISTS, in_status, "server") \
+	X(STATE, server, "server") \
+	X(FLAG, vote, "vote") \
+	X(EXISTS, answers, "tls") \
+	/* what the server says of its keys: */ \
+	X(NUMBER, generation_in_use, "tls.generation") \
+	X(NUMBER, stored_version, "tls.stored_version") /* of the trust */ \
+	X(NUMBER, clear, "tls.clear")                   /* connections */ \
+	X(NUMBER, outdated, "tls.outdated")             /* those with an earlier certificate */ \
+	X(FLAG, ca_key, "tls.ca_key") \
+	X(TEXT, failure, "tls.failure")
+
+struct status_cert {
+	STATUS_MEMBERS(CERT_FIELDS);
+};
+
+/* What depends on one site. */
+struct status_site {
+	const char *name;
+	uint64_t files_alone;
+	const char *narrow_project; /* one that uses it, and has fewer sites than other files; or "" */
+};
+
 /* --- lists --- */
 
 /* Begins zeroed, and does not own its items; mem_free() `at`. That ends with NULL, unless it is NULL itself:
@@ -162,6 +233,9 @@ struct status_problem {
 DEFINE_LIST(server_list, struct status_server);
 DEFINE_LIST(vote_list, const struct status_vote);
 DEFINE_LIST(problem_list, struct status_problem);
+DEFINE_LIST(home_list, struct status_home);
+DEFINE_LIST(cert_list, struct status_cert);
+DEFINE_LIST(site_list, struct status_site);
 DEFINE_LIST(text_list, const char);
 
 void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room for one more */
@@ -192,10 +266,13 @@ void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room 
 	X(NUMBER, files_crowded, "files.crowded") \
 	X(FLAG, partial, "files.partial") /* files that were not looked at may have further problems */ \
 	X(NUMBER, files_to_move, "moves.files_left") \
+	X(NUMBER, files_stuck, "moves.files_stuck") \
+	X(FLAG, moves_counted, "moves.counted") \
 	X(TEXT, safety, "safety.text") \
 	X(NUMBER, copies, "safety.copies") \
 	X(NUMBER, machines, "safety.machines") \
 	X(NUMBER, sites, "safety.sites") \
+	X(ALONE, alone_policy, "safety.policy.alone") \
 	X(TEXT, verdict, "safety.policy.verdict") \
 	X(NUMBER, local_groups, "durability.groups") \
 	X(NUMBER, local_waiting, "durability.waiting_files") \
@@ -217,6 +294,8 @@ struct cluster_status {
 	 * has one for its machine. */
 	struct problem_list problems;
 	struct text_list warnings, notices; /* the others, each as one sentence */
+	struct home_list homes;
+	struct site_list site_risks; /* only in a status that was read; see status_site() */
 	struct status_part *parts;
 	char *own_health; /* the memory of `health`, which grows with each problem */
 };
@@ -231,6 +310,8 @@ const char *status_keep(struct cluster_status *status, const char *text);
 struct status_server *status_add_server(struct cluster_status *status);
 struct status_vote *status_add_vote(struct cluster_status *status);
 struct status_problem *status_new_problem(struct cluster_status *status);
+struct status_home *status_add_home(struct cluster_status *status);
+struct status_site *status_add_site(struct cluster_status *status, const char *name); /* or the one it has */
 
 /* NULL: there is none. `status` may be NULL. */
 struct status_server *servers_find(const struct server_list *list, uint64_t id);
@@ -238,8 +319,12 @@ struct status_server *status_find(const struct cluster_status *status, uint64_t 
 const struct status_vote *status_find_vote(const struct cluster_status *status, uint64_t id);
 /* The same with an empty entry instead of NULL. */
 const struct status_server *status_lookup(const struct cluster_status *status, uint64_t id);
+const struct status_site *status_site(const struct cluster_status *status, const char *name);
 /* A list of that server alone, or an empty one. */
 struct server_list status_only(const struct cluster_status *status, uint64_t id);
+
+bool ids_have(const struct server_ids *ids, uint64_t id);
+void certs_free(struct cert_list *certs); /* with its items */
 
 /* --- the meanings of "up", from the narrowest; none holds for an unknown state --- */
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Only the status' codec compares the names of servers' states and kinds, votes' goals, severities and problems.
+"""Only the status' codec compares the names of servers' states and kinds, votes' goals, severities and
+problems, and of the states of certificates, intent logs and drills.
 
 usage: state_names.py ROOT
 """
@@ -12,10 +13,9 @@ import sys
 CODEC, TABLE = "hint-server/problems/codec.c", "hint-server/problems/table.h"
 TOKEN = re.compile(r"""/\*.*?\*/|'(?:\\.|[^'])+'|"(?:\\.|[^"\\])*"|\w+\s*\(|[()]""", re.S)
 COMPARES = re.compile(r"\w*cmp|json_equal|\w*_is|\w*_eq|(\w+_)?(is|has|same)_\w+")
-# The same words for other things, by the first and the second text of a call.
-OTHER_THINGS = {("cause", "silent"), ("state", "taken-over")}
-KIND_TEXT = re.compile(r'"kind"|kind(_text|_name)?[,(]')
-KINDS = {"core", "access", "hint"}      # also the names of a configuration's sections
+# Words that also mean other things count only if their line says what they are.
+KIND_TEXT = r'"kind"|kind(_text|_name)?[,(]'
+AMBIGUOUS = {"core": KIND_TEXT, "access": KIND_TEXT, "hint": KIND_TEXT, "none": '"state"'}
 
 
 def read(path):
@@ -24,8 +24,9 @@ def read(path):
 
 
 def names_of(root):
-    tables = re.findall(r"const (?:kinds|states|goals|severities)\[\] = \{(.*?)\};", read(f"{root}/{CODEC}"), re.S)
-    assert len(tables) == 4, f"{CODEC} has other tables of names"
+    tables = re.findall(r"const (?:kinds|\w*states|goals|severities|intent_causes|drill_\w+)\[\] = \{(.*?)\};",
+                        read(f"{root}/{CODEC}"), re.S)
+    assert len(tables) == 9, f"{CODEC} has other tables of names"
     codes = re.findall(r'X\(\w+, "([\w-]+)"', read(f"{root}/{TABLE}"))
     return {"healthy", *re.findall(r'"([\w-]+)"', "".join(tables)), *codes}
 
@@ -43,10 +44,9 @@ def compared(source, names):
             function, *before = calls[-1]
             calls[-1].append(word[1:-1])
             is_key = function == "ctl_is" and not before
-            if word[1:-1] in names and COMPARES.fullmatch(function) and not is_key and \
-                    tuple(calls[-1][1:]) not in OTHER_THINGS:
+            if word[1:-1] in names and COMPARES.fullmatch(function) and not is_key:
                 line = source.count("\n", 0, token.start())
-                if word[1:-1] not in KINDS or KIND_TEXT.search(source.split("\n")[line]):
+                if re.search(AMBIGUOUS.get(word[1:-1], ""), source.split("\n")[line]):
                     yield line + 1, word
 
 
@@ -54,6 +54,9 @@ def faults(root):
     names = names_of(root)
     sample = 'a = strcmp(text(s, "state"), "drained") || ctl_is(p, "code", "core-down"); put(o, "up", 1);'
     assert [word for _, word in compared(sample, names)] == ['"drained"', '"core-down"']
+    sample = 'ctl_is(c, "state", "revoked"), ctl_is(l, "state", "waits"), ctl_is(d, "phase", "fault"),\n' \
+        'strcmp(s, "none")'
+    assert [word for _, word in compared(sample, names)] == ['"revoked"', '"waits"', '"fault"']
     for top in ("hint-server", "cli"):
         for path in sorted(glob.glob(f"{root}/{top}/**/*.[ch]", recursive=True)):
             name = os.path.relpath(path, root)

@@ -1,6 +1,7 @@
 /* The leader's verbs for distcloud cert. They only record, and the program signs. Bytes are hexadecimal. */
 #include "hint-server/catalog/certs.h"
 
+#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/senders.h"
 #include "hint-server/problems/problems.h"
@@ -23,6 +24,15 @@ static json_t *refusal(struct hint *h, bool needs_ca, struct catalog_tls *tls, e
 	return NULL;
 }
 
+static enum cert_state state_of(const struct catalog_cert *cert)
+{
+	if (cert_is_revoked(cert))
+		return CERT_STATE_REVOKED;
+	if (cert->renew)
+		return CERT_STATE_RENEWING;
+	return cert_is_pending(cert) ? CERT_STATE_PENDING : CERT_STATE_VALID;
+}
+
 static json_t *cert_json(const struct catalog_cert *cert)
 {
 	json_t *o = json_object();
@@ -34,8 +44,7 @@ static json_t *cert_json(const struct catalog_cert *cert)
 	admin_put(o, "issued", cert->issued);
 	admin_put_text(o, "machine", cert->machine);
 	admin_put_hex(o, "key", cert->key, TLS_KEY_BYTES);
-	admin_put_text(o, "state", cert_is_revoked(cert) ? "revoked" : cert->renew ? "renewing"
-	                           : cert_is_pending(cert) ? "pending" : "valid");
+	admin_put_text(o, "state", cert_state_name(state_of(cert)));
 	return o;
 }
 
@@ -61,42 +70,40 @@ json_t *certs_run_list(void *ctx, const json_t *args UNUSED, enum status *status
 	return o;
 }
 
-static json_t *keys_json(const struct report_keys *k)
+static struct status_cert *cert_of(struct hint *h, struct cluster_status *status, server_id_t id)
 {
-	json_t *o = json_object();
+	struct status_cert row = {.id = id, .state = CERT_STATE_NONE, .vote = hint_has_vote(h, id)};
+	struct catalog_cert cert;
+	struct hint_report r;
 
-	admin_put(o, "generation", k->generation);
-	admin_put(o, "outdated", k->outdated);
-	admin_put_bool(o, "ca_key", k->ca_key);
-	if (k->failure[0])
-		admin_put_text(o, "failure", k->failure);
-	return o;
+	if (catalog_cert(h->catalog, id, &cert)) {
+		row.state = state_of(&cert);
+		row.generation = cert.generation;
+	}
+	row.answers = report_of(h, id, &r) && r.recent && r.details->keys.in_use;
+	if (row.answers) {
+		row.generation_in_use = r.details->keys.generation;
+		row.outdated = r.details->keys.outdated;
+		row.ca_key = r.details->keys.ca_key;
+		if (r.details->keys.failure[0])
+			STATUS_SET_TEXT(status, &row, failure, r.details->keys.failure);
+	}
+	return mem_dup(&row, sizeof(row));
 }
 
 void certs_warn(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_tls tls = {.mode = TLS_OFF};
-	json_t *rows;
+	struct cert_list certs = {0};
 
 	if (hint_certs(h))
 		catalog_tls(h->catalog, &tls);
 	if (tls.mode == TLS_OFF)
 		return;
-	rows = json_array();
-	FOR_EACH_IN(server, &status->servers) {
-		const server_id_t id = server->id;
-		struct catalog_cert cert;
-		json_t *row = catalog_cert(h->catalog, id, &cert) ? cert_json(&cert) : json_object();
-		struct hint_report r;
-
-		admin_put(row, "id", id);
-		admin_put_bool(row, "vote", hint_has_vote(h, id));
-		if (report_of(h, id, &r) && r.recent && r.details->keys.in_use)
-			(void)json_object_set_new(row, "tls", keys_json(&r.details->keys));
-		(void)json_array_append_new(rows, row);
-	}
-	problems_of_certs(status, rows);
-	json_decref(rows);
+	FOR_EACH_IN(server, &status->servers)
+		LIST_ADD(&certs, cert_of(h, status, server->id));
+	problems_of_certs(status, &certs);
+	certs_free(&certs);
 }
 
 /* {"mode": enum tls_mode, one step from the present one; "ca": to leave TLS_OFF} -> {} */

@@ -55,9 +55,9 @@ static bool is_ours(const struct step *s, const char *part)
 static json_t *file_report(json_t *state, json_t *report)
 {
 	(void)json_object_set_new(state, "last", report);
-	if (strcmp(drill_text(report, "result"), "failed") == 0)
+	if (drill_result_of(report) == DRILL_RESULT_FAILED)
 		(void)json_object_set_new(state, "failed", json_deep_copy(report));
-	if (strcmp(drill_text(report, "result"), "passed") == 0) {
+	if (drill_result_of(report) == DRILL_RESULT_PASSED) {
 		(void)json_object_set_new(state, "passed", json_deep_copy(report));
 		(void)json_object_del(state, "failed");
 	}
@@ -91,7 +91,7 @@ static bool bury(struct hint *h, json_t *state, json_t **report)
 	if (!running || lease_lasts(h, running))
 		return false;
 	if (!json_is_true(json_object_get(running, "by_hand")) && !ran_in_copy(h, running)) {
-		o = json_pack("{s:s, s:o}", "result", "failed", "why",
+		o = json_pack("{s:s, s:o}", "result", drill_result_name(DRILL_RESULT_FAILED), "why",
 		              json_sprintf("the command that ran it on %s has ended, or is out of reach",
 		                           drill_text(running, "host")));
 		for (unsigned i = 0; i < ARRAY_LEN(kept); i++)
@@ -156,7 +156,7 @@ static json_t *step_begin(struct step *s)
 	admin_put(running, "id", drill_number(s->args, "id"));
 	admin_put(running, "began_ms", drill_now_ms(s->h));
 	admin_put(running, "until_ms", drill_now_ms(s->h) + DRILL_LEASE_MS);
-	admin_put_text(running, "phase", "preparing");
+	admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_PREPARING));
 	(void)json_object_set_new(running, "ready", json_array());
 	(void)json_object_set_new(s->state, "running", running);
 	note_turn(s, running);
@@ -167,7 +167,8 @@ static json_t *step_begin(struct step *s)
 static json_t *step_note(struct step *s)
 {
 	json_t *running = json_object_get(s->state, "running"), *id;
-	const char *phase = drill_text(s->args, "phase"), *why = drill_text(s->args, "why");
+	const enum drill_phase phase = drill_phase_of(s->args);
+	const char *why = drill_text(s->args, "why");
 	size_t i;
 
 	if (!is_ours(s, "running"))
@@ -179,10 +180,10 @@ static json_t *step_note(struct step *s)
 			(void)json_array_append(json_object_get(running, "ready"), id);
 	if (*why && !*drill_text(running, "why"))
 		admin_put_text(running, "why", why);
-	if (*why || strcmp(phase, "recovery") == 0) {
-		admin_put_text(running, "phase", "recovery");
-	} else if (strcmp(phase, "fault") == 0 && strcmp(drill_text(running, "phase"), "preparing") == 0) {
-		admin_put_text(running, "phase", "fault");
+	if (*why || phase == DRILL_PHASE_RECOVERY) {
+		admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_RECOVERY));
+	} else if (phase == DRILL_PHASE_FAULT && drill_phase_of(running) == DRILL_PHASE_PREPARING) {
+		admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_FAULT));
 		admin_put(running, "fault_ms", drill_now_ms(s->h));
 	}
 	return NULL;

@@ -46,7 +46,7 @@ const struct sess *local_writer(struct hint *h, const struct catalog_log *log)
 	                                                                               : NULL;
 }
 
-json_t *local_servers_json(const struct log_finding *found)
+static json_t *servers_json(const struct log_finding *found)
 {
 	json_t *list = json_array();
 
@@ -66,22 +66,31 @@ static json_t *named(struct hint *h, uint64_t ino, unsigned *entries)
 	return json_pack("{s:o, s:I}", "path", admin_path(path), "ino", (json_int_t)ino);
 }
 
+static enum intent_state shown_state(enum log_state state)
+{
+	if (state == LOG_IN_USE)
+		return INTENT_IN_USE;
+	return state == LOG_RECOVERABLE ? INTENT_RECOVERABLE : INTENT_WAITS;
+}
+
 static json_t *log_json(struct hint *h, const struct catalog_log *log, unsigned *entries)
 {
-	static const char *const causes[] = {
-		[LOG_HOME_SILENT] = "silent", [LOG_HOME_BLANK] = "new-disk", [LOG_BAD_PAGE] = "bad-page"};
+	static const enum intent_cause causes[] = {
+		[LOG_HOME_SILENT] = INTENT_CAUSE_SILENT,
+		[LOG_HOME_BLANK] = INTENT_CAUSE_NEW_DISK,
+		[LOG_BAD_PAGE] = INTENT_CAUSE_BAD_PAGE,
+	};
 	const struct log_finding found = takeovers_find(h, log);
 	const struct sess *writer = found.state == LOG_IN_USE ? local_writer(h, log) : NULL;
 	json_t *o = named(h, log->ino, entries);
 
 	admin_put_text(o, "home", hint_site_name(h, log->site));
-	admin_put_text(o, "state", !log->home ? "taken-over" : found.state == LOG_IN_USE ? "in-use" :
-	                           found.state == LOG_RECOVERABLE ? "recoverable" : "waits");
-	(void)json_object_set_new(o, "servers", local_servers_json(&found));
+	admin_put_text(o, "state", intent_state_name(log->home ? shown_state(found.state) : INTENT_TAKEN_OVER));
+	(void)json_object_set_new(o, "servers", servers_json(&found));
 	if (writer)
 		admin_put(o, "writer", writer->server);
 	if (found.state >= LOG_HOME_SILENT)
-		admin_put_text(o, "cause", causes[found.state]);
+		admin_put_text(o, "cause", intent_cause_name(causes[found.state]));
 	if (found.state == LOG_HOME_SILENT)
 		admin_put(o, "silent_ms", (uint64_t)(found.silent / NSEC_MSEC));
 	return o;

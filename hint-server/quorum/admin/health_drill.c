@@ -45,15 +45,15 @@ static void mark_problems(struct cluster_status *status, const json_t *running)
 
 static void judge_reports(struct cluster_status *status, const json_t *failed, const json_t *last)
 {
-	const char *result = drill_text(last, "result");
+	const enum drill_result result = drill_result_of(last);
 
 	if (failed)
 		PROBLEM_ADD(status, DRILL_FAILED, .name = drill_text(failed, "what"),
 		            .detail = drill_text(failed, "why"));
-	if (last && !json_object_get(last, "dismissed") && strcmp(result, "passed") != 0 &&
-	    strcmp(result, "failed") != 0)
-		PROBLEM_ADD(status, DRILL_SKIPPED, .name = drill_text(last, "host"), .other = result,
-		            .detail = drill_text(last, "why"));
+	if (last && !json_object_get(last, "dismissed") && result != DRILL_RESULT_PASSED &&
+	    result != DRILL_RESULT_FAILED)
+		PROBLEM_ADD(status, DRILL_SKIPPED, .name = drill_text(last, "host"),
+		            .other = drill_text(last, "result"), .detail = drill_text(last, "why"));
 }
 
 static void judge_schedule(struct hint *h, struct cluster_status *status, const json_t *schedule)

@@ -53,31 +53,40 @@ static void judge_waiting(struct hint *h, struct cluster_status *status, const s
 	                                            .more = (unsigned)json_object_size(w->groups) - 1});
 }
 
-/* `homes` has an entry for each set of core servers that confirms by a log. */
-static void note_home(struct hint *h, json_t *homes, const struct catalog_log *log,
+/* There is one for each set of core servers that confirms by a log. */
+static struct status_home *home_of(struct hint *h, struct cluster_status *status, const struct catalog_log *log,
+                                   const struct log_finding *found)
+{
+	struct server_ids ids = {0};
+	char path[HEALTH_PATH_BYTES];
+	struct status_home *home;
+	json_t *shown;
+
+	for (; ids.n < REPLICAS && found->server[ids.n]; ids.n++)
+		ids.at[ids.n] = found->server[ids.n];
+	FOR_EACH_IN(known, &status->homes)
+		if (memcmp(known->servers.at, ids.at, sizeof(ids.at)) == 0)
+			return known;
+	home = status_add_home(status);
+	shown = admin_path(health_path(h, log->group, path));
+	STATUS_SET(home, servers, ids);
+	STATUS_SET(home, in_use, 0);
+	STATUS_SET(home, unrecovered, 0);
+	STATUS_SET_TEXT(status, home, path, json_string_value(shown));
+	json_decref(shown);
+	return home;
+}
+
+static void note_home(struct hint *h, struct cluster_status *status, const struct catalog_log *log,
                       const struct log_finding *found)
 {
 	const struct sess *writer = found->state == LOG_IN_USE ? local_writer(h, log) : NULL;
-	char key[40], path[HEALTH_PATH_BYTES];
+	struct status_home *home = home_of(h, status, log, found);
 
-	snprintf(key, sizeof(key), "%u %u %u", found->server[0], found->server[1], found->server[2]);
-	if (!json_object_get(homes, key))
-		(void)json_object_set_new(homes, key,
-		                          json_pack("{s:o, s:i, s:i, s:o}", "servers",
-		                                    local_servers_json(found), "in_use", 0, "unrecovered", 0,
-		                                    "path", admin_path(health_path(h, log->group, path))));
-	count(json_object_get(homes, key), writer && evidence_alive(h, writer) ? "in_use" : "unrecovered");
-}
-
-static json_t *values_of(json_t *object)
-{
-	json_t *list = json_array(), *value;
-	const char *key;
-
-	json_object_foreach(object, key, value)
-		(void)json_array_append(list, value);
-	json_decref(object);
-	return list;
+	if (writer && evidence_alive(h, writer))
+		home->in_use++;
+	else
+		home->unrecovered++;
 }
 
 static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o, project_t project)
@@ -85,7 +94,7 @@ static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o,
 	struct waiting away = {.groups = json_object()}, lost = {.groups = json_object()};
 	struct waiting all = {.groups = json_object()};
 	struct catalog_log log = {.ino = project ? project_root(project) : 0};
-	json_t *homes = json_object(), *named = json_array();
+	json_t *named = json_array();
 	char path[HEALTH_PATH_BYTES];
 	unsigned logs = 0;
 
@@ -93,7 +102,7 @@ static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o,
 		const struct log_finding found = takeovers_find(h, &log);
 
 		if (log.home && found.state <= LOG_HOME_SILENT)
-			note_home(h, homes, &log, &found);
+			note_home(h, status, &log, &found);
 		if (found.state < LOG_HOME_SILENT)
 			continue;
 		(void)note_waiting(h, found.state == LOG_HOME_SILENT ? &away : &lost, &log);
@@ -110,7 +119,7 @@ static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o,
 	STATUS_SET(status, local_waiting, all.files);
 	admin_put(o, "waiting_groups", json_object_size(all.groups));
 	(void)json_object_set_new(o, "waiting", named);
-	(void)json_object_set_new(o, "homes", values_of(homes));
+	LIST_BEGIN(&status->homes);
 	json_decref(all.groups);
 	json_decref(lost.groups);
 	json_decref(away.groups);

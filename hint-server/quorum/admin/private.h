@@ -61,7 +61,6 @@ struct catalog_group local_group(struct hint *h, uint64_t ino); /* also a delete
 bool local_in_force(struct hint *h, const struct catalog_group *g); /* it has the setting, or logs */
 bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
 const struct sess *local_writer(struct hint *h, const struct catalog_log *log); /* NULL: it holds it no more */
-json_t *local_servers_json(const struct log_finding *found);
 
 /* --- file.c --- */
 

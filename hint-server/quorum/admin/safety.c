@@ -203,6 +203,8 @@ void safety_judge(struct hint *h, struct cluster_status *status)
 	STATUS_SET(status, copies, n.copies);
 	STATUS_SET(status, machines, n.machines);
 	STATUS_SET(status, sites, n.sites);
+	STATUS_SET(status, alone_policy,
+	           catalog_policy(h->catalog).go_on ? ALONE_POLICY_GO_ON : ALONE_POLICY_WAIT);
 	STATUS_SET_TEXT(status, status, verdict, hint_site_name(h, catalog_policy(h->catalog).verdict));
 	(void)json_object_set_new(o, "policy", policy_json(h));
 	(void)json_object_set_new(status->other, "safety", o);

@@ -347,9 +347,9 @@ static void add_moves(struct hint *h, struct cluster_status *status)
 	json_t *o = json_object();
 
 	admin_put_bool(o, "stalled", stalled);
-	admin_put_bool(o, "counted", m->counted == catalog_map(h->catalog)->version);
+	STATUS_SET(status, moves_counted, m->counted == catalog_map(h->catalog)->version);
 	STATUS_SET(status, files_to_move, m->left.files);
-	admin_put(o, "files_stuck", m->left.stuck);
+	STATUS_SET(status, files_stuck, m->left.stuck);
 	admin_put(o, "files_nameless", m->left.nameless);
 	admin_put(o, "files_damaged", m->left.damaged);
 	admin_put(o, "files_to_spread", m->left.spread);
