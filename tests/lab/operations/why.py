@@ -135,7 +135,9 @@ def guest_is_named(cluster):
     guest = subprocess.Popen(["qemu-system-x86_64", "-S", "-accel", "tcg", "-nodefaults", "-display", "none", "-name", "guest=mail",
                               "-drive", f"file={f.name},format=raw,if=virtio"])
     try:
-        said = why(cluster, "/mail.raw", 0, f"{place} in {a} has it in use with QEMU's image locks, for guest mail, process {guest.pid}")
+        sentence = f"{place} in {a} has it in use with QEMU's image locks, for guest mail, process {guest.pid}"
+        wait_for("QEMU to have opened it", lambda: "lock turn" not in why(cluster, "/mail.raw", 0, sentence))
+        said = why(cluster, "/mail.raw", 0, sentence)
         if said.count("lock") != 1:
             raise Failure(f"more than one sentence about its locks:\n{said}")
     finally:
