@@ -24,6 +24,11 @@ def listed(node, storage):
     return {v["volid"]: v["size"] for v in answer["result"]}, "".join(answer["warnings"])
 
 
+def await_deletions(cluster):
+    """One that waits for the answer of a host that is cut off ends that host's session."""
+    wait_for("the catalog to drop what was deleted", lambda: cluster.status()["files"]["orphans"] == 0, 60, 0.2)
+
+
 def first_page(path):
     with open(path, "rb") as f:
         return f.read(4096)
@@ -87,6 +92,7 @@ def during_partition(lab):
     writers = {Running(path): page for path, page in pages.items()}
     expect(not any(writer.commit(page) for writer, page in writers.items()), "they cannot commit")
     access = lab.cluster.of("access", one.site)[0]
+    await_deletions(lab.cluster)
     with cut_off(lab.cluster, one.site):
         for writer, page in writers.items():
             print(page.hex(), file=writer.process.stdin, flush=True)
