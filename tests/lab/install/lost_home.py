@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install import cities as world
-from lab.install.administering import stop
+from lab.install.administering import state, stop
 from lab.install.bootstrapped import FOURTH, SITES
 from lab.install.cities import expect, tokens_in
 from lab.install.remedy_steps import told
@@ -28,8 +28,8 @@ NUMBERED = ("exec 3<>/datastore/vm/disk; n=0; while n=$((n+1)); printf %4096d $n
             f"seek=$((n % {SLOTS})) conv=fdatasync,notrunc status=none; do echo $n >>/run/commits; sleep 0.05; done")
 
 
-def wait_for_state(host, path, state):
-    wait_for(f"{path} to be {state}", lambda: [state] == [
+def wait_for_state(host, path, wanted):
+    wait_for(f"{path} to be {wanted}", lambda: [wanted] == [
         f["state"] for g in host.json(f"durability show {path}").get("groups", []) for f in g["files"]], 60, 0.3)
 
 
@@ -68,6 +68,7 @@ def machine_is_lost(cities, first, home, member):
     stop(home, "access")    # first, or it might give up its log
     cities.destroy(home)
     wait_for_state(member, "/datastore/vm", "waits")
+    wait_for("the sessions of the machine to end", lambda: "up" not in [state(first, server) for server in (31, 38, 39)], 60, 0.3)
     member.says("distcloud status", "/geo/vm waits for its home", well=(1,))
     first.says(f"distcloud machine remove --yes --accept-less-safety {home.name}", "durability takeover", well=FAILED)
     member.says("distcloud durability takeover --yes /datastore", "/geo/vm is taken over")
