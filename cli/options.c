@@ -81,7 +81,7 @@ static void add_known(struct option known[KNOWN_MAX], const char *name)
 
 static bool take_timeout(struct ctl *c, const char *text)
 {
-	if (config_parse_duration(text, &c->timeout) == 0 && c->timeout > 0)
+	if (time_parse(text, &c->timeout) && c->timeout > 0)
 		return true;
 	fprintf(stderr, "distcloud: --timeout %s: use a duration such as 500ms or 5s\n", text);
 	return false;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
+#include "cli/base/times.h"
 
 #include <limits.h>
 

@@ -27,7 +27,7 @@ static nsec_t duration(const char *text, nsec_t most)
 {
 	nsec_t time;
 
-	return config_parse_duration(text, &time) == 0 && time <= most ? time : 0;
+	return time_parse(text, &time) && time <= most ? time : 0;
 }
 
 static const char *check(const struct ctl *c)
@@ -40,7 +40,7 @@ static const char *check(const struct ctl *c)
 		return "--lag takes a time from 1ms to 60s, in whole numbers such as 500ms or 2s";
 	if (takeover && strcmp(takeover, "manual") != 0 &&
 	    (!duration(takeover, TAKEOVER_MAX) || duration(takeover, TAKEOVER_MAX) % NSEC_SEC))
-		return "--takeover takes manual, or whole seconds from 1s to 1440min, such as 60s";
+		return "--takeover takes manual, or whole seconds from 1s to 24h, such as 60s";
 	return NULL;
 }
 

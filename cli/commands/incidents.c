@@ -7,24 +7,6 @@
 
 #include "common/base/clock.h"
 
-static bool parse_age(const char *text, int64_t *ms)
-{
-	static const struct {
-		const char *name;
-		int64_t seconds;
-	} units[] = {{"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}, {"d", 86400}, {"w", 7 * 86400}};
-	char *end;
-	const unsigned long n = strtoul(text, &end, 10);
-
-	for (unsigned i = 0; i < ARRAY_LEN(units) && text[0] >= '0' && text[0] <= '9' && n < 1000000000; i++) {
-		if (strcmp(end, units[i].name) == 0) {
-			*ms = (int64_t)n * units[i].seconds * 1000;
-			return true;
-		}
-	}
-	return false;
-}
-
 static bool parse_day(const char *text, time_t now, int64_t *since_ms)
 {
 	const bool yesterday = strcmp(text, "yesterday") == 0;
@@ -64,10 +46,10 @@ bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms)
 	static const char *const forms[] = {"%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M",
 	                                    "%Y-%m-%dT%H:%M", "%Y-%m-%d", "%H:%M:%S", "%H:%M"};
 	const time_t now = now_ms / 1000;
-	int64_t age;
+	nsec_t age;
 
-	if (parse_age(text, &age)) {
-		*since_ms = now_ms - age;
+	if (time_parse(text, &age)) {
+		*since_ms = now_ms - age / NSEC_MSEC;
 		return true;
 	}
 	if (parse_day(text, now, since_ms) || parse_zoned(text, since_ms))

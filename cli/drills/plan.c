@@ -25,7 +25,7 @@ static uint64_t ms_of(const char *text)
 {
 	nsec_t time;
 
-	return config_parse_duration(text, &time) == 0 ? (uint64_t)(time / NSEC_MSEC) : 0;
+	return time_parse(text, &time) ? (uint64_t)(time / NSEC_MSEC) : 0;
 }
 
 const char *settings_check(const struct ctl *c)

@@ -12,22 +12,11 @@
 static const struct command_option option_valid = {.name = "valid", .has_value = true};
 static const struct command_option option_project = {.name = "project", .has_value = true};
 
-bool invite_parse_valid(const char *text, nsec_t *out)
-{
-	const size_t digits = strspn(text, "0123456789");
-	const nsec_t hours = strcmp(text + digits, "h") == 0 ? 1 : strcmp(text + digits, "d") == 0 ? 24 : 0;
-
-	if (!hours || digits == 0 || digits > 4)
-		return config_parse_duration(text, out) == 0;
-	*out = strtol(text, NULL, 10) * hours * 3600 * NSEC_SEC;
-	return true;
-}
-
 /* False: --valid is no duration. */
 static bool validity(const struct ctl *c, nsec_t *out)
 {
 	*out = VALID_DEFAULT;
-	return !ctl_has(c, &option_valid) || invite_parse_valid(ctl_value(c, &option_valid), out);
+	return !ctl_has(c, &option_valid) || time_parse(ctl_value(c, &option_valid), out);
 }
 
 static const char *check_options(const struct ctl *c)

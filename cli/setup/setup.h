@@ -105,7 +105,6 @@ void remains_say(struct setup *s);
 
 /* --- invite.c --- */
 bool invite_make(struct ctl *c, char out[TOKEN_TEXT_BYTES]); /* good for an hour */
-bool invite_parse_valid(const char *text, nsec_t *out);      /* as in a configuration, or in hours or days */
 
 /* --- join.c --- */
 /* The token may be broken into several words. "-": from standard input. */

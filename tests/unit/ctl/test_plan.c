@@ -86,22 +86,6 @@ Test(plan, a_site_with_a_vote_gets_one_spare_hint_server_on_a_machine_with_data)
 	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 41 49");
 }
 
-static nsec_t valid(const char *text)
-{
-	nsec_t time;
-
-	return invite_parse_valid(text, &time) ? time / NSEC_SEC : -1;
-}
-
-Test(plan, a_token_is_valid_for_minutes_hours_or_days)
-{
-	cr_assert_eq(valid("2min"), 120);
-	cr_assert_eq(valid("2h"), 7200);
-	cr_assert_eq(valid("1d"), 86400);
-	cr_assert_eq(valid("h"), -1);
-	cr_assert_eq(valid("99999999999d"), -1);
-}
-
 /* A word for each hint server: its site, then V if it votes, S if it is silent, G if it goes. */
 static const char *chosen(const char *seats)
 {
