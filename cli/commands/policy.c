@@ -1,11 +1,35 @@
-/* policy show, policy set: what happens when one of two data sites is away, and compression between sites. */
+/* policy show, policy set: what happens when one of two data sites is away, compression between sites, and
+ * the times of scrubs, rebuilds and the trash. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
 
+#include "common/server/admin.h"
+
 static const struct command_option option_alone = {.name = "alone", .has_value = true};
 static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
 static const struct command_option option_compression = {.name = "compression", .has_value = true};
+static const struct command_option option_scrub_every = {.name = "scrub-every", .has_value = true};
+static const struct command_option option_rebuild_after = {.name = "rebuild-after", .has_value = true};
+static const struct command_option option_trash = {.name = "trash", .has_value = true};
+
+static const struct time_setting {
+	const struct command_option *option;
+	const char *key;
+	const char *none;                        /* the word for 0 seconds */
+	const char *meaning, *meaning_of_none; /* for policy show */
+} time_settings[] = {
+	{&option_scrub_every, "scrub_every_s", "never",
+	 "a disk's next scrub begins that long after its last one ended",
+	 "only distcloud scrub begins a scrub"},
+	{&option_rebuild_after, "rebuild_after_s", "never",
+	 "the data of a disk that is dead for that long is rebuilt on the others of its site",
+	 "the data of a dead disk is rebuilt only on your command"},
+	{&option_trash, "trash_s", "off", "deleted files are kept for that long", "deleted files are gone"},
+};
+
+#define FOR_EACH_TIME(t)                                                                                       \
+	for (const struct time_setting *t = time_settings; t < time_settings + ARRAY_LEN(time_settings); t++)
 
 const char ctl_two_sites_note[] =
 	"note: while exactly two sites have core servers, a new cluster lets one go on alone when the other is "
@@ -14,6 +38,60 @@ const char ctl_two_sites_note[] =
 void ctl_warn_of_two_sites(void)
 {
 	puts(ctl_two_sites_note);
+}
+
+static void print_times(const json_t *policy)
+{
+	FOR_EACH_TIME(t) {
+		const nsec_t time = (nsec_t)ctl_number(policy, t->key) * NSEC_SEC;
+		char text[TIME_TEXT_BYTES];
+
+		if (json_object_get(policy, t->key))
+			printf("%s: %s: %s\n", t->option->name, time ? time_format(time, text) : t->none,
+			       time ? t->meaning : t->meaning_of_none);
+	}
+}
+
+/* False: it is neither whole seconds nor the word for none. */
+static bool seconds_given(const char *text, const struct time_setting *t, uint64_t *out)
+{
+	nsec_t time = 0;
+
+	if (strcmp(text, t->none) != 0 && (!time_parse(text, &time) || time == 0 || time % NSEC_SEC != 0))
+		return false;
+	*out = (uint64_t)(time / NSEC_SEC);
+	return true;
+}
+
+static const char *check_times(const struct ctl *c)
+{
+	static char why[128];
+	uint64_t seconds;
+
+	FOR_EACH_TIME(t) {
+		if (!ctl_has(c, t->option) || seconds_given(ctl_value(c, t->option), t, &seconds))
+			continue;
+		snprintf(why, sizeof(why), "--%s takes %s, or a time " TIME_EXAMPLES, t->option->name, t->none);
+		return why;
+	}
+	return NULL;
+}
+
+static bool sets_a_time(const struct ctl *c)
+{
+	FOR_EACH_TIME(t)
+		if (ctl_has(c, t->option))
+			return true;
+	return false;
+}
+
+static void add_times(const struct ctl *c, json_t *args)
+{
+	uint64_t seconds;
+
+	FOR_EACH_TIME(t)
+		if (ctl_has(c, t->option) && seconds_given(ctl_value(c, t->option), t, &seconds))
+			admin_put(args, t->key, seconds);
 }
 
 static void print_policy(const json_t *policy)
@@ -35,6 +113,7 @@ static void print_policy(const json_t *policy)
 		puts("compression: on: file data is compressed between sites, unless the link is too fast");
 	else
 		puts("compression: off");
+	print_times(policy);
 }
 
 static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
@@ -43,8 +122,8 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	const char *compression = ctl_value(c, &option_compression);
 	json_t *args = json_pack("{s:s*, s:s*, s:s*}", "alone", alone, "prefer", prefer, "compression",
 	                         compression);
-	const struct shown policy = {compression ? "policy-compression" : "policy", "policy", NULL,
-	                             print_policy};
+	const char *verb = sets_a_time(c) ? "policy-times" : compression ? "policy-compression" : "policy";
+	const struct shown policy = {verb, "policy", NULL, print_policy};
 	enum ctl_exit code;
 
 	if (!args) {
@@ -52,6 +131,7 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 		      "see distcloud policy set --help\n", stderr);
 		return CTL_USAGE;
 	}
+	add_times(c, args);
 	code = ctl_show(c, &policy, args);
 	json_decref(args);
 	return code;
@@ -59,35 +139,45 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 
 static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 {
-	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression))
+	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression) ||
+	    sets_a_time(c))
 		return ctl_policy_show(c, none);
-	fputs("distcloud: policy set needs --alone, --prefer or --compression; "
-	      "see distcloud policy set --help\n", stderr);
+	fputs("distcloud: policy set needs --alone, --prefer, --compression, --scrub-every, --rebuild-after "
+	      "or --trash; see distcloud policy set --help\n",
+	      stderr);
 	return CTL_USAGE;
 }
 
 const struct command command_policy_show = {
 	.words = "policy show",
-	.summary = "whether one of two sites goes on alone; compression",
+	.summary = "scrubs, rebuilds, the trash, two sites, compression",
 	.help = "usage: distcloud policy show\n\n"
-	        "Says what happens when one of exactly two data sites is away, and whether file data is\n"
-	        "compressed between sites.\n",
+	        "Says what happens when one of exactly two data sites is away, whether file data is\n"
+	        "compressed between sites, how often disks are scrubbed, when a dead one is rebuilt, and\n"
+	        "how long deleted files are kept.\n",
 	.run = ctl_policy_show,
 };
 
 static const char policy_set_help[] =
-	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n\n"
+	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n"
+	"                            [--scrub-every TIME|never] [--rebuild-after TIME|never]\n"
+	"                            [--trash TIME|off]\n\n"
 	"--alone and --prefer are for a cluster with exactly two data sites. With go-on, one site confirms\n"
 	"writes alone while the other is away; those writes would be lost with it. With wait, fsync waits\n"
 	"for both. If only the link between the two is cut, the site goes on that files depend on already,\n"
 	"or else the leader's, or else the preferred one.\n\n"
 	"--compression on compresses file data between sites, however many there are. It is off by default:\n"
-	"the sizes of packets then reveal something about the content, even with TLS.\n";
+	"the sizes of packets then reveal something about the content, even with TLS.\n\n"
+	"--scrub-every is the time from the end of a disk's scrub to its next one: 30d unless it is set.\n"
+	"--rebuild-after is how long a disk or machine may be dead before its data is rebuilt in its site.\n"
+	"--trash keeps deleted files for that long. A TIME is one " TIME_EXAMPLES ".\n";
 
 const struct command command_policy_set = {
 	.words = "policy set",
 	.summary = "change these, or which site is preferred",
 	.help = policy_set_help,
-	.options = OPTIONS(&option_alone, &option_prefer, &option_compression),
+	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,
+	                   &option_rebuild_after, &option_trash),
+	.check = check_times,
 	.run = ctl_policy_set,
 };

@@ -170,6 +170,7 @@
 	L(op_policy, 147, MSG_OP_POLICY, 26)   /* whether one of two sites may go on alone */ \
 	L(op_side, 148, MSG_OP_SIDE, 26)       /* which one does, while the link between them is cut */ \
 	L(op_compression, 160, MSG_OP_COMPRESSION, 27) /* of file data between sites */ \
+	L(op_policy_time, 181, MSG_OP_POLICY_TIME, 28) /* a time of the policy, such as that of scrubs */ \
 	L(op_drill, 156, MSG_OP_DRILL, 27)     /* the state of drills, and a report */ \
 	L(op_timeline, 129, MSG_OP_TIMELINE, 26) /* begins one, after all hint servers have started */
 
@@ -177,7 +178,7 @@ enum msg_type {
 #define M(name, number, fields, ...) MSG_TYPE_##name = (number),
 	MSG_LIST(M)
 #undef M
-	MSG_TYPE_MAX = 181
+	MSG_TYPE_MAX = 200
 };
 
 #define FIELD_u8(name) uint8_t name;

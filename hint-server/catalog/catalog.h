@@ -114,8 +114,8 @@ void catalog_abort(struct catalog *c);
  * Exactly once: op.session's slot remembers seq and reply; the same seq again gives the same reply
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
- * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side, op_compression and op_shown
- * use no slot
+ * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side, op_compression, op_shown
+ * and op_policy_time use no slot
  * (session 0, slot 0xffff); they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
@@ -155,7 +155,7 @@ void catalog_abort(struct catalog *c);
  *                 NOT_FOUND: no core server is called that.
  *   op_quorums    OK also when some of the files are refused: r_hold names them. LOST: not the holder in that
  *                 epoch. BUSY: it may not go on alone.
- *   op_compression  EXISTS: it is so.
+ *   op_compression, op_policy_time  EXISTS: it is so.
  *   op_policy, op_side  EXISTS: it is so. INVALID: no such site, or no site may go on alone.
  *   op_project    EXISTS: the name does. NOT_FOUND, NOT_EMPTY. NO_SPACE: the sites have no core server. BUSY:
  *                 another project has one of the networks. RANGE: there are too many.
@@ -239,12 +239,20 @@ enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_
 
 /* --- two sites, and one that goes on alone (op_policy.c, op_quorums.c) --- */
 
+/* The numbers are stored. */
+enum policy_time { POLICY_SCRUB_EVERY, POLICY_REBUILD_AFTER, POLICY_TRASH, POLICY_TIMES };
+#define SCRUB_EVERY_DEFAULT_S (30 * 86400)
+
 struct catalog_policy {
 	bool go_on;       /* with exactly two data sites, one may confirm flushes while the other is away */
 	uint16_t prefer;  /* the site that wins if nothing else decides; 0: the first */
 	uint16_t verdict; /* the site that goes on while the link is cut; 0: none is in force */
 	uint32_t number;  /* rises whenever holders have to ask again before they go on alone */
 	bool compress;    /* file data between sites, however many there are */
+	struct catalog_policy_time {
+		uint32_t seconds; /* 0: never, or off */
+		bool set;         /* by somebody; otherwise `seconds` is the default */
+	} time[POLICY_TIMES];
 };
 
 struct catalog_policy catalog_policy(const struct catalog *c);

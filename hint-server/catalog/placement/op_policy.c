@@ -3,11 +3,33 @@
  * op_quorums.c lists for flushes.
  *
  * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
- * waits. Compression is on while a second, empty record exists. */
+ * waits. Compression is on while a second, empty record exists. Each time that was set has a record too:
+ * u32 seconds. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
 #define POLICY_BYTES 9
+
+static struct key time_key(unsigned which)
+{
+	return key1('P', 2 + which);
+}
+
+static int times_read(struct catalog *c)
+{
+	c->policy.time[POLICY_SCRUB_EVERY].seconds = SCRUB_EVERY_DEFAULT_S;
+	for (unsigned which = 0; which < POLICY_TIMES; which++) {
+		const struct key k = time_key(which);
+		struct kv_span v;
+
+		if (!db_get(c, &k, &v))
+			continue;
+		if (v.len != sizeof(uint32_t))
+			return ERR_CORRUPT;
+		c->policy.time[which] = (struct catalog_policy_time){get_u32le(v.p), true};
+	}
+	return c->rc;
+}
 
 int policy_read(struct catalog *c)
 {
@@ -17,13 +39,15 @@ int policy_read(struct catalog *c)
 
 	c->policy = (struct catalog_policy){.compress = db_get(c, &compress, &v)};
 	if (!db_get(c, &k, &v))
-		return c->rc;
+		return times_read(c);
 	if (v.len != POLICY_BYTES)
 		return ERR_CORRUPT;
 	p = v.p;
-	c->policy = (struct catalog_policy){p[0] != 0, get_u16le(p + 1), get_u16le(p + 3), get_u32le(p + 5),
-	                                    c->policy.compress};
-	return 0;
+	c->policy.go_on = p[0] != 0;
+	c->policy.prefer = get_u16le(p + 1);
+	c->policy.verdict = get_u16le(p + 3);
+	c->policy.number = get_u32le(p + 5);
+	return times_read(c);
 }
 
 static void policy_changed(struct catalog *c)
@@ -124,6 +148,22 @@ enum status op_compression(struct catalog *c, const struct msg *m, struct catalo
 		db_mark(c, &k);
 	else
 		db_del(c, &k);
+	return STATUS_OK;
+}
+
+enum status op_policy_time(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	const struct msg_op_policy_time *op = &m->op_policy_time;
+	const struct key k = time_key(op->which);
+	uint8_t bytes[sizeof(uint32_t)];
+
+	if (op->which >= POLICY_TIMES)
+		return STATUS_INVALID;
+	if (c->policy.time[op->which].set && c->policy.time[op->which].seconds == op->seconds)
+		return STATUS_EXISTS;
+	c->policy.time[op->which] = (struct catalog_policy_time){op->seconds, true};
+	put_u32le(bytes, op->seconds);
+	db_put(c, &k, bytes, sizeof(bytes));
 	return STATUS_OK;
 }
 

@@ -295,6 +295,7 @@ static const struct admin_verb verbs[] = {
 	{"rebuilds", rebuilds_run, 0},
 	{"policy", policy_run, LEVEL_QUORUMS},
 	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
+	{"policy-times", policy_run_times, LEVEL_POLICY_TIMES},
 	{"why", run_why, 0},
 	{"rival", run_rival, 0},
 	{"certs", certs_run_list, LEVEL_TLS},

@@ -1,5 +1,5 @@
-/* The operator's choice of what happens when one of two data sites is away, and of compression
- * (catalog/placement/op_policy.c). */
+/* The operator's choice of what happens when one of two data sites is away, of compression, and of the times
+ * of scrubs, rebuilds and the trash (catalog/placement/op_policy.c). */
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -39,6 +39,26 @@ enum status hint_set_compression(struct hint *h, bool on)
 	return STATUS_OK;
 }
 
+enum status hint_set_policy_time(struct hint *h, enum policy_time which, uint32_t seconds)
+{
+	const struct catalog_policy_time now = catalog_policy(h->catalog).time[which];
+	const struct msg op = {.type = MSG_TYPE_op_policy_time,
+	                       .op_policy_time = {.slot = 0xffff, .which = which, .seconds = seconds}};
+
+	if (!h->leader->elected || !h->leader->ready)
+		return STATUS_NOT_LEADER;
+	if (now.set && now.seconds == seconds)
+		return STATUS_EXISTS;
+	order_propose(h, &op);
+	return STATUS_OK;
+}
+
+static const char *const time_key[POLICY_TIMES] = {
+	[POLICY_SCRUB_EVERY] = "scrub_every_s",
+	[POLICY_REBUILD_AFTER] = "rebuild_after_s",
+	[POLICY_TRASH] = "trash_s",
+};
+
 static json_t *to_json(struct hint *h, struct catalog_policy policy)
 {
 	uint16_t two[2];
@@ -50,6 +70,8 @@ static json_t *to_json(struct hint *h, struct catalog_policy policy)
 	admin_put_text(o, "verdict", hint_site_name(h, policy.verdict));
 	admin_put_bool(o, "applies", applies);
 	admin_put_text(o, "compression", policy.compress ? "on" : "off");
+	for (unsigned i = 0; i < POLICY_TIMES && catalog_level(h->catalog) >= LEVEL_POLICY_TIMES; i++)
+		admin_put(o, time_key[i], policy.time[i].seconds);
 	return o;
 }
 
@@ -99,6 +121,29 @@ json_t *policy_run_compression(void *ctx, const json_t *args, enum status *statu
 	if (*status == STATUS_OK && hint_set_compression(ctx, strcmp(word, "on") == 0) == STATUS_OK) {
 		admin_put_text(o, "compression", word);
 		admin_put_bool(o, "changed", true);
+	}
+	return o;
+}
+
+json_t *policy_run_times(void *ctx, const json_t *args, enum status *status)
+{
+	json_t *o;
+
+	for (unsigned i = 0; i < POLICY_TIMES; i++) {
+		const json_t *given = json_object_get(args, time_key[i]);
+
+		if (given && (!json_is_integer(given) || (uint64_t)json_integer_value(given) > UINT32_MAX))
+			return admin_refuse(status, STATUS_INVALID, "a time of the policy is in whole seconds");
+	}
+	o = (json_object_get(args, "compression") ? policy_run_compression : policy_run)(ctx, args, status);
+	for (unsigned i = 0; i < POLICY_TIMES && *status == STATUS_OK; i++) {
+		const json_t *given = json_object_get(args, time_key[i]);
+		const uint32_t seconds = (uint32_t)json_integer_value(given);
+
+		if (given && hint_set_policy_time(ctx, i, seconds) == STATUS_OK) {
+			admin_put(o, time_key[i], seconds);
+			admin_put_bool(o, "changed", true);
+		}
 	}
 	return o;
 }

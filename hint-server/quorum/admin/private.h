@@ -75,6 +75,8 @@ uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is
 json_t *policy_run(void *ctx, const json_t *args, enum status *status);
 /* The verb "policy-compression": the same, and {"compression": "on"|"off"}. */
 json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status);
+/* The verb "policy-times": the same, and any of {"scrub_every_s", "rebuild_after_s", "trash_s"}. */
+json_t *policy_run_times(void *ctx, const json_t *args, enum status *status);
 json_t *policy_json(struct hint *h);
 
 /* --- project.c, project_show.c --- */
