@@ -125,6 +125,10 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 		          p->page);
 	if (p->nfs)
 		setup_say(s, "  an NFS server; all in %s can read and write every file", p->nfs);
+	if (p->nbd)
+		setup_say(s, "  an NBD server for root and the group %s; see how-to/use-nbd.md", p->nbd);
+	if (p->libvirt)
+		setup_say(s, "  a mount that libvirt treats as shared storage; see how-to/libvirt.md");
 	setup_say(s, "  certificates, and the configuration %s", s->path);
 }
 

@@ -14,6 +14,8 @@ const struct command_option setup_mount = {.name = "mount", .has_value = true};
 const struct command_option setup_no_mount = {.name = "no-mount"};
 const struct command_option setup_page = {.name = "page", .has_value = true};
 const struct command_option setup_nfs = {.name = "nfs", .has_value = true};
+const struct command_option setup_nbd = {.name = "nbd", .has_value = true};
+const struct command_option setup_libvirt = {.name = "libvirt"};
 const struct command_option setup_name = {.name = "name", .has_value = true};
 const struct command_option setup_no_data = {.name = "no-data"};
 const struct command_option setup_witness = {.name = "witness"};
@@ -95,6 +97,10 @@ const char *setup_finish_options(struct setup_options *o, bool joins)
 		       "2001:db8:1::10";
 	if (o->nfs && o->witness)
 		return "a witness serves no files: leave out --nfs";
+	if ((o->nbd || o->libvirt) && no_mount)
+		return "--nbd and --libvirt are for a hypervisor, which mounts the datastore";
+	if (o->nbd && (!host_is_plain_name(o->nbd) || o->nbd[0] == '-'))
+		return "--nbd takes the group that QEMU runs as, such as libvirt-qemu, or root";
 	if (no_data && no_mount && !o->witness && !o->nfs)
 		return "a machine without data and mount is a witness: say --witness";
 	if (o->disks > SETUP_DISKS_MAX)
@@ -120,6 +126,8 @@ const char *setup_read_options(const struct ctl *c, bool joins, struct setup_opt
 		.mount = ctl_value(c, &setup_mount),
 		.page = ctl_value(c, &setup_page),
 		.nfs = ctl_value(c, &setup_nfs),
+		.nbd = ctl_value(c, &setup_nbd),
+		.libvirt = ctl_has(c, &setup_libvirt),
 		.witness = ctl_has(c, &setup_witness),
 		.no_data = ctl_has(c, &setup_no_data),
 		.no_mount = ctl_has(c, &setup_no_mount),

@@ -7,13 +7,13 @@
 #define SETUP_DISKS_MAX 7 /* their ids end in 1 to 7, the hint server's in 8, the access server's in 9 */
 
 extern const struct command_option setup_site, setup_address, setup_advertise, setup_data, setup_mount,
-	setup_no_mount, setup_page, setup_nfs;
+	setup_no_mount, setup_page, setup_nfs, setup_nbd, setup_libvirt;
 extern const struct command_option setup_name;                   /* of bootstrap */
 extern const struct command_option setup_no_data, setup_witness; /* of join */
 
 #define MACHINE_OPTIONS \
 	&setup_site, &setup_address, &setup_advertise, &setup_data, &setup_mount, &setup_no_mount, \
-		&setup_page, &setup_nfs
+		&setup_page, &setup_nfs, &setup_nbd, &setup_libvirt
 
 #define MACHINE_HELP \
 	"  --site NAME     its site; default: the one that has its network, or a new one named after it\n" \
@@ -23,15 +23,18 @@ extern const struct command_option setup_no_data, setup_witness; /* of join */
 	"  --mount DIR     where it mounts the datastore; default /datastore\n" \
 	"  --no-mount      it does not mount the datastore\n" \
 	"  --page NET,NET  serve the status page and metrics to these networks, on port 7280\n" \
-	"  --nfs NET,NET   serve the datastore to NFS clients in these networks\n"
+	"  --nfs NET,NET   serve the datastore to NFS clients in these networks\n" \
+	"  --nbd GROUP     serve disks by NBD to root and to the group of QEMU, such as libvirt-qemu\n" \
+	"  --libvirt       give the mount a type that libvirt treats as shared storage, for migration\n"
 
 struct setup_options {
 	const char *site, *address, *advertise, *name;
 	const char *mount; /* NULL: none, and without `nfs` no access server */
 	const char *page, *nfs; /* the networks of their clients; NULL: it is not served */
+	const char *nbd;        /* the group that may connect; NULL: it is not served */
 	const char *data[SETUP_DISKS_MAX];
 	unsigned disks;
-	bool witness, no_data, no_mount;
+	bool witness, no_data, no_mount, libvirt;
 	bool data_given;
 };
 

@@ -1,5 +1,6 @@
 #include "cli/setup/plan.h"
 
+#include "common/config/mount_type.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/config/host.h"
@@ -202,6 +203,8 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 	snprintf(c->machine, sizeof(c->machine), p->name_taken ? "%.20s-%" PRIu32 : "%s", h->name, p->number);
 	memcpy(c->address, h->address, sizeof(h->address));
 	config_plain_host(o->advertise ? o->advertise : "", c->machine_advertise);
+	p->nbd = o->nbd;
+	p->libvirt = o->libvirt;
 	if (c->project)
 		return plan_member(p, o, h, why);
 	if ((o->page && !can_reach(o->page, h)) || (o->nfs && !can_reach(o->nfs, h))) {
@@ -248,6 +251,20 @@ static PRINTF(2, 3) void append(char **text, const char *fmt, ...)
 	*text = longer;
 }
 
+static void append_access(char **text, const struct plan *p)
+{
+	if (p->config.project || p->nfs || p->nbd || p->libvirt)
+		append(text, "\n[server access]\n");
+	if (p->config.project)
+		append(text, "project = %u %s\n", p->config.project, p->config.project_name);
+	if (p->nfs)
+		append(text, "nfs = yes\nnfs_clients = %s\n", p->nfs);
+	if (p->nbd)
+		append(text, "nbd = yes\nnbd_group = %s\n", p->nbd);
+	if (p->libvirt)
+		append(text, "mount_type = " MOUNT_TYPE_GLUSTERFS "\n");
+}
+
 char *plan_text(const struct plan *p)
 {
 	const struct config *c = &p->config;
@@ -279,13 +296,10 @@ char *plan_text(const struct plan *p)
 		append(&text, "advertise = %s\n", c->machine_advertise);
 	for (const struct config_here *s = c->here; s < c->here + c->servers; s++)
 		append(&text, "%s = %" PRIu32 "%s%s\n", s->name, s->id, s->path[0] ? " " : "", s->path);
-	if (c->project)
-		append(&text, "\n[server access]\nproject = %u %s\n", c->project, c->project_name);
 	if (p->page)
 		append(&text, "\n[server hint]\nhttp = %s\nhttp_clients = %s\nhttp_names = %s\n", c->http,
 		       p->page, c->http_names);
-	if (p->nfs)
-		append(&text, "\n[server access]\nnfs = yes\nnfs_clients = %s\n", p->nfs);
+	append_access(&text, p);
 	return text;
 }
 

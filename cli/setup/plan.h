@@ -14,7 +14,8 @@ struct plan {
 	uint32_t number;      /* given: hint-server/catalog/tokens.h */
 	bool name_taken;      /* given: another machine is called like this one */
 	server_id_t silent[CONFIG_HINTS_MAX]; /* given: hint servers that the leader does not hear, or 0 */
-	const char *page, *nfs; /* as in the options */
+	const char *page, *nfs, *nbd; /* as in the options */
+	bool libvirt;
 	bool new_site;        /* config.own_site is not in the cluster yet */
 };
 

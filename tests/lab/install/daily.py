@@ -4,7 +4,7 @@ refusals, and is killed and repeated.
 
 usage: daily.py BINDIR DIRECTORY [PART]
 
-Without PART:  the page and NFS as options; ok-to-stop for machines and sites; disk add; leave with an added disk
+Without PART:  the page, NFS, NBD and libvirt as options; ok-to-stop for machines and sites; disk add; leave with an added disk
 PART instead:  replace   disk replace, in the same place and in another one
                remove    machine remove, with a successor
                reinstall the same, when the successor has the same name and address
@@ -74,6 +74,9 @@ def serves_page_and_nfs(first, second):
     answers = [page(first, name) for name in (None, "h1", "h1.example:7280", "other.example")]
     expect(answers == [200, 200, 200, 421], f"the page answers {answers}")
     socket.create_connection((second.address, 2049), 30).close()
+    second.says("grep ' /datastore ' /proc/mounts", "fuse.glusterfs")
+    second.says("truncate -s 1M /datastore/by-nbd && qemu-img info -f raw \"$(distcloud nbd uri /datastore/by-nbd)\" && rm /datastore/by-nbd", "1 MiB")
+    first.says("distcloud join x --no-mount --libvirt", "for a hypervisor", well=USAGE)
     for host in (first, second):
         said = host.run("distcloud check")
         expect("warning" not in said, said)
@@ -152,7 +155,7 @@ def shut_out(first, third):
 
 
 def story(cities):
-    first, second, third = cluster(cities, ("--page 192.0.2.0/24", "--nfs 198.51.100.0/24,10.0.0.0/8", "--site far"))
+    first, second, third = cluster(cities, ("--page 192.0.2.0/24", "--nfs 198.51.100.0/24,10.0.0.0/8 --nbd root --libvirt", "--site far"))
     serves_page_and_nfs(first, second)
     may_stop(first, second, third)
     format_misses_certificate(third)
