@@ -98,3 +98,22 @@ char *ctl_datastore_path(const char *path)
 		mem_free(whole);
 	return out;
 }
+
+char *ctl_path_on_mount(const char *path)
+{
+	char root[PROJECT_NAME_BYTES + 1], *out = NULL;
+	FILE *f = path[0] == '/' && mount_length(path, root) == 0 ? setmntent("/proc/self/mounts", "r") : NULL;
+	const struct mntent *m;
+
+	while (f && !out && (m = getmntent(f))) {
+		const char *project = strstr(m->mnt_fsname, MOUNT_PROJECT_MARK);
+		const size_t skip = project ? strlen(project + 1) : 0;
+
+		if (mount_is_ours(m->mnt_type, m->mnt_fsname) &&
+		    (!project || (strncmp(path, project + 1, skip) == 0 && (!path[skip] || path[skip] == '/'))))
+			out = mem_printf("%s%s", m->mnt_dir, strcmp(path, "/") == 0 ? "" : path + skip);
+	}
+	if (f)
+		endmntent(f);
+	return out;
+}

@@ -58,11 +58,25 @@ void shut(int fd)
 
 /* --- places --- */
 
+/* For a path that is not there, or with rc 0 on no mount. It may be one as status prints it. */
+static bool fail_path(const char *given, int rc)
+{
+	char *here = ctl_path_on_mount(given);
+	const char *why = rc ? err_text(rc) : " is not on a FUSE mount of a datastore";
+
+	if (here)
+		fail("%s%s%s; if you mean that path within the datastore, write %s", shown(given, NULL),
+		     rc ? ": " : "", why, shown(here, NULL));
+	else
+		fail("%s%s%s%s", shown(given, NULL), rc ? ": " : "", why,
+		     rc ? "" : "; run this on a machine that has one, with a path below it");
+	mem_free(here);
+	return false;
+}
+
 static bool is_on_mount(const char *real, const char *given)
 {
-	return ctl_is_on_mount(real) ||
-	       fail("%s is not on a FUSE mount of a datastore; run this on a machine that has one, with a path "
-	            "below it", shown(given, NULL));
+	return ctl_is_on_mount(real) || fail_path(given, 0);
 }
 
 /* The type that the directory has for that name; DT_UNKNOWN: it has none, or cannot be read. */
@@ -116,7 +130,7 @@ static bool resolve(struct place *p)
 		else
 			rc = -ELOOP;
 	mem_free(path);
-	return rc == 0 || fail("%s: %s", shown(p->given, NULL), err_text(rc));
+	return rc == 0 || fail_path(p->given, rc);
 }
 
 static bool place_open(struct place *p, const char *given)
@@ -253,7 +267,7 @@ bool file_open(const char *path, int *fd, struct facts *out)
 
 	*fd = -1;
 	if (!realpath(path, real) || stat(real, &st) < 0)
-		return fail("%s: %s", shown(path, NULL), err_text(-errno));
+		return fail_path(path, -errno);
 	if (!S_ISREG(st.st_mode))
 		return fail("%s is not a regular file; name one disk, as in "
 		            "DIRECTORY/" SNAPSHOTS_DIR "/NAME/FILE", shown(path, NULL));

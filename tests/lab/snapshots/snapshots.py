@@ -192,6 +192,7 @@ def errors(cluster):
     for says, *words in (("that name exists", "create", vm, "a"), ("No such file", "create", f"{vm}/none", "c"),
                          ("has no files", "create", f"{top}/empty", "c"), ("more than 32", "create", f"{top}/many", "c"),
                          ("is a snapshot itself", "create", disk.of("a"), "c"), ("not on a FUSE mount", "list", cluster.root),
+                         (f"write {vm}", "list", vm.removeprefix(os.path.dirname(top))), (f"write {disk.at()}", "diff", disk.at().removeprefix(os.path.dirname(top)), disk.of("a")),
                          ("has no snapshot", "delete", vm, "c", "--yes"), ("has no snapshot", "delete", vm, "..", "--yes"),
                          ("has no snapshot", "rollback", vm, "c", "--yes"), ("is no snapshot", "diff", disk.of("a"), disk.at()),
                          ("is newer", "diff", disk.of("b"), disk.of("a")), ("unrelated", "diff", disk.of("a"), odd.of("a"))):
