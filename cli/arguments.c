@@ -1,5 +1,6 @@
 #include "cli/arguments.h"
 
+#include "cli/complete.h"
 #include "cli/help.h"
 #include "cli/options.h"
 #include "cli/table.h"
@@ -14,19 +15,10 @@ static void say_wrong_usage(const char *what, const struct command *of)
 	fprintf(stderr, "distcloud: %s; see distcloud%s%s --help\n", what, of ? " " : "", of ? of->words : "");
 }
 
-/* The command's second word, if it has two and `word` is the first; else NULL. */
-static const char *word_after(const struct command *command, const char *word)
-{
-	const char *space = strchr(command->words, ' ');
-	const size_t len = strlen(word);
-
-	return space == command->words + len && strncmp(command->words, word, len) == 0 ? space + 1 : NULL;
-}
-
 /* How many of the words are the command's; 0: they do not begin with it. */
 static unsigned words_matched(const struct command *command, char **words)
 {
-	const char *second = words[0] ? word_after(command, words[0]) : NULL;
+	const char *second = words[0] ? command_word_after(command, words[0]) : NULL;
 
 	if (second)
 		return words[1] && strcmp(words[1], second) == 0 ? 2 : 0;
@@ -50,13 +42,18 @@ static const struct command *find_command(char **words, bool unparsed)
 	return found;
 }
 
+const struct command *arguments_command(char **words)
+{
+	return find_command(words, false);
+}
+
 /* If the first word begins a command, says what can follow it. */
 static void say_no_command(char **words)
 {
 	unsigned n = 0;
 
 	FOR_EACH_ROW(row) {
-		const char *second = word_after(row->command, words[0]);
+		const char *second = command_word_after(row->command, words[0]);
 
 		if (!second)
 			continue;
@@ -71,7 +68,7 @@ static void say_no_command(char **words)
 	if (n == 0)
 		say_wrong_usage("there is no such command", NULL);
 	else
-		fputs("; see distcloud --help\n", stderr);
+		fprintf(stderr, "; see distcloud %s --help\n", words[0]);
 }
 
 /* False, with a message, unless the command takes these arguments and options. */
@@ -126,6 +123,11 @@ const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum
 {
 	const struct command *unparsed = argc > 1 ? find_command(argv + 1, true) : NULL;
 
+	if (argc > 1 && strcmp(argv[1], "--complete") == 0) {
+		complete_print(argv + 2);
+		*code = CTL_OK;
+		return NULL;
+	}
 	*code = CTL_USAGE;
 	if (unparsed && !find_command(argv + 1, false)) {
 		c->arguments = argv + 1;
@@ -137,7 +139,7 @@ const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum
 	case OPTIONS_READ:
 		return choose(argv + optind, c);
 	case OPTIONS_HELP:
-		help_print(find_command(argv + optind, false));
+		help_print(find_command(argv + optind, false), argv[optind]);
 		*code = CTL_OK;
 		break;
 	case OPTIONS_VERSION:

@@ -12,6 +12,7 @@ static const char options_text[] =
 	"                     /etc/distcloud/distcloud.conf\n"
 	"  -j, --json         print JSON; the exit code is the same\n"
 	"  -t, --timeout TIME how long to look for a leader or a server, as 500ms or 30s; default 10s\n"
+	"      --yes          answer a command's question; those that ask none take it too\n"
 	"  -h, --help         print this\n"
 	"  -V, --version      print the version\n"
 	"\n"
@@ -39,11 +40,29 @@ static void print_commands(void)
 	}
 }
 
-void help_print(const struct command *command)
+/* False: no command has a second word behind that one. */
+static bool print_group(const char *first, bool behind_help)
 {
+	unsigned n = 0;
+
+	FOR_EACH_ROW(row) {
+		if (!command_word_after(row->command, first) || !row->command->summary)
+			continue;
+		if (n++ == 0)
+			printf("%s distcloud %s COMMAND\n       distcloud %s COMMAND --help\n\n",
+			       behind_help ? "\nalso: " : "usage:", first, first);
+		print_summary(row->command);
+	}
+	return n > 0;
+}
+
+void help_print(const struct command *command, const char *first)
+{
+	const bool is_group = first && (!command || !strchr(command->words, ' '));
+
 	if (command)
 		fputs(command->help, stdout);
-	else
+	if (!(is_group && print_group(first, command != NULL)) && !command)
 		print_commands();
 	printf("\n%s", options_text);
 }

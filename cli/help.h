@@ -1,6 +1,8 @@
-/* --help. The shell's completion (distcloud.bash) reads the commands and options from it. */
+/* --help. */
 #pragma once
 
 #include "cli/base/command.h"
 
-void help_print(const struct command *command); /* NULL: the list of commands */
+/* The command's help. Without a command, or with one of one word: the commands that begin with `first`, or
+ * else all of them. Both may be NULL. */
+void help_print(const struct command *command, const char *first);

@@ -15,6 +15,17 @@ static const struct option common[] = {
 	{"version", no_argument, NULL, 'V'},
 };
 
+/* The commands' options in 0.3.0. Scripts may abbreviate them as far as they could there, whatever options
+ * have come since. */
+static const char *const released[] = {
+	"accept-less-safety", "accept-loss", "address", "advertise", "alone", "at", "backing", "compression",
+	"confirm", "data", "delete-files", "every", "fault", "files", "finish", "format", "image", "iops",
+	"keep", "lag", "length", "mount", "name", "network", "nfs", "no-data", "no-mount", "no-vote", "page",
+	"prefer", "project", "quota", "rate", "read-only", "scheduled", "server", "since", "site", "sites",
+	"snapshots", "stall", "takeover", "target", "to", "valid", "witness", "yes",
+	"config", "json", "timeout", "help", "version",
+};
+
 /* These two lists only keep the wording of messages. A new option needs an entry in neither. */
 
 /* The order of the candidates for an ambiguous abbreviation. Others follow. */
@@ -37,7 +48,6 @@ static const struct {
 	{{"confirm"}, NULL},
 	{{"accept-less-safety"},
          "--accept-less-safety is for server drain, site remove, leave, machine remove and disk replace"},
-	{{"yes"}, NULL},
 	{{"alone", "prefer"}, "--alone and --prefer are for policy set"},
 	{{"finish"}, NULL},
 	{{"no-vote"}, NULL},
@@ -79,6 +89,70 @@ static void add_known(struct option known[KNOWN_MAX], const char *name)
 			add_once(known, common[i]);
 }
 
+static void add_all(struct option known[KNOWN_MAX])
+{
+	for (unsigned i = 0; i < ARRAY_LEN(listed_first); i++)
+		add_known(known, listed_first[i]);
+	add_known(known, NULL);
+}
+
+/* The option that `len` bytes name or abbreviate; NULL: none, or several. */
+static const struct option *meant(const struct option *known, const char *text, size_t len)
+{
+	const struct option *any = NULL, *old = NULL;
+	unsigned all = 0, olds = 0;
+
+	for (const struct option *o = known; o->name; o++) {
+		if (strncmp(o->name, text, len) != 0)
+			continue;
+		if (!o->name[len])
+			return o;
+		any = o;
+		all++;
+		for (unsigned i = 0; i < ARRAY_LEN(released); i++)
+			if (strcmp(o->name, released[i]) == 0) {
+				old = o;
+				olds++;
+			}
+	}
+	return all == 1 ? any : olds == 1 ? old : NULL;
+}
+
+/* getopt_long() would call those abbreviations ambiguous that only `released` decides. So the ones on this
+ * command line become names of their own, behind all others; mem_free() them. Returns the first. */
+static struct option *add_abbreviations(struct option known[KNOWN_MAX], char **argv)
+{
+	struct option *first = known, *next;
+
+	while (first->name)
+		first++;
+	for (next = first; *argv && next < known + KNOWN_MAX - 1; argv++) {
+		const size_t len = strncmp(*argv, "--", 2) == 0 ? strcspn(*argv + 2, "=") : 0;
+		const struct option *o = len ? meant(known, *argv + 2, len) : NULL;
+
+		if (o && o->name[len]) {
+			*next = *o;
+			next++->name = mem_printf("%.*s", (int)len, *argv + 2);
+		}
+	}
+	return first;
+}
+
+bool options_with_value(const char *word, const char **name)
+{
+	struct option known[KNOWN_MAX] = {0};
+	const struct option *found = NULL;
+
+	add_all(known);
+	if (word[1] == '-' && !strchr(word, '='))
+		found = meant(known, word + 2, strlen(word + 2));
+	for (unsigned i = 0; i < ARRAY_LEN(common) && word[1] && !word[2]; i++)
+		if (common[i].val == word[1])
+			found = &common[i];
+	*name = found && found->has_arg ? found->name : NULL;
+	return *name != NULL;
+}
+
 static bool take_timeout(struct ctl *c, const char *text)
 {
 	if (time_parse(text, &c->timeout) && c->timeout > 0)
@@ -101,16 +175,12 @@ int options_skip_common(int argc, char **argv)
 	return first;
 }
 
-enum options_result options_read(int argc, char **argv, struct ctl *c)
+static enum options_result read_known(int argc, char **argv, struct ctl *c, const struct option *known)
 {
 	struct given_option *given = mem_new(((size_t)argc + 1) * sizeof(*given));
-	struct option known[KNOWN_MAX] = {0};
 	enum options_result result = OPTIONS_READ;
 	int option;
 
-	for (unsigned i = 0; i < ARRAY_LEN(listed_first); i++)
-		add_known(known, listed_first[i]);
-	add_known(known, NULL);
 	c->options = given;
 	while ((option = getopt_long(argc, argv, "c:jt:hV", known, NULL)) >= 0) {
 		switch (option) {
@@ -140,10 +210,26 @@ enum options_result options_read(int argc, char **argv, struct ctl *c)
 	return result;
 }
 
+enum options_result options_read(int argc, char **argv, struct ctl *c)
+{
+	struct option known[KNOWN_MAX] = {0}, *abbreviation;
+	enum options_result result;
+
+	add_all(known);
+	abbreviation = add_abbreviations(known, argv);
+	result = read_known(argc, argv, c, known);
+	for (; abbreviation->name; abbreviation++)
+		mem_free((char *)abbreviation->name);
+	return result;
+}
+
 /* --- comparing --- */
 
+/* A script need not know which commands ask. */
 static bool takes(const struct command *command, const char *name)
 {
+	if (strcmp(name, option_yes.name) == 0)
+		return true;
 	FOR_EACH_OPTION(command, o)
 		if (strcmp((*o)->name, name) == 0)
 			return true;
@@ -155,7 +241,7 @@ static bool is_misplaced(const struct ctl *c, const struct command *command, con
 	return ctl_has(c, &(struct command_option){.name = name}) && !takes(command, name);
 }
 
-/* "--yes is for disk add, disk replace and machine remove" */
+/* "--to is for rescue, snapshot export and nbd migrate" */
 static char *where_it_belongs(const char *name)
 {
 	char *text = mem_printf("--%s is for ", name);

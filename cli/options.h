@@ -15,5 +15,8 @@ enum options_result {
 enum options_result options_read(int argc, char **argv, struct ctl *c);
 /* Where the words begin if only --config, --json and --timeout precede them; 0: other options do. */
 int options_skip_common(int argc, char **argv);
+/* Whether a word that begins with a hyphen is an option whose value is the next word. *name: its full name,
+ * or NULL. */
+bool options_with_value(const char *word, const char **name);
 /* NULL, or a sentence on an option that is for another command, or is missing. mem_free() it. */
 char *options_mistake(const struct ctl *c, const struct command *command);

@@ -54,3 +54,11 @@ const char *ctl_value(const struct ctl *c, const struct command_option *option)
 			value = given->value;
 	return value;
 }
+
+const char *command_word_after(const struct command *command, const char *word)
+{
+	const char *space = strchr(command->words, ' ');
+	const size_t len = strlen(word);
+
+	return space == command->words + len && strncmp(command->words, word, len) == 0 ? space + 1 : NULL;
+}

@@ -43,6 +43,9 @@ struct command {
 	enum ctl_exit (*run)(struct ctl *c, const char *argument); /* the first; NULL: there is none */
 };
 
+/* The command's second word, if it has two and `word` is the first; else NULL. */
+const char *command_word_after(const struct command *command, const char *word);
+
 /* Consent, which is asked for in the same words by all commands. */
 extern const struct command_option option_yes, option_accept_loss, option_less_safety;
 bool ctl_confirm(const struct ctl *c); /* asks at the terminal, unless --yes is given; says why not */

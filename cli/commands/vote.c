@@ -217,9 +217,10 @@ const struct command command_vote_move = {
 	.words = "vote move",
 	.operands = "OLD NEW",
 	.summary = "replace a hint server, running or lost, by another one",
-	.help = "usage: distcloud vote move OLD NEW\n\n"
-	        "Adds the hint server NEW as vote add does, and removes OLD once NEW votes. OLD may be lost,\n"
-	        "as long as the other votes are a majority. Exit code 1 as with vote add.\n",
+	.help = "usage: distcloud vote move OLD_ID NEW_ID\n\n"
+	        "Adds the new hint server as vote add does, and removes the old one once the new one votes.\n"
+	        "The old one may be lost, as long as the other votes are a majority.\n"
+	        "Exit code 1 as with vote add.\n",
 	.arguments_min = 2,
 	.arguments_max = 2,
 	.run = ctl_vote_move,

@@ -311,7 +311,7 @@ static enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
 	bool good;
 
 	r->c = c;
-	r->confirm = ctl_has(c, &option_confirm);
+	r->confirm = ctl_has(c, &option_confirm) || ctl_has(c, &option_yes);
 	r->dir.lock_fd = -1;
 	if (!keyring_has_valid_cert(&c->keys->ring))
 		ctl_borrow_ca_key(c);
@@ -347,7 +347,7 @@ static enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused UNUSED
 }
 
 static const char catalog_restore_help[] =
-	"usage: distcloud catalog restore [--confirm] [--accept-loss] SOURCE\n\n"
+	"usage: distcloud catalog restore [--confirm | --yes] [--accept-loss] SOURCE\n\n"
 	"For a cluster that has lost the majority of its votes for good. Makes a new catalog from SOURCE and\n"
 	"from the disks of the core servers, which have to run. This machine's hint server gets it, with\n"
 	"the only vote. SOURCE is the directory of a stopped hint server or of a core server, or an image.\n"
@@ -362,7 +362,7 @@ const struct command command_catalog_restore = {
 	.help = catalog_restore_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_confirm, &option_accept_loss),
+	.options = OPTIONS(&option_confirm, &option_yes, &option_accept_loss),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_catalog_restore,
 };

@@ -201,18 +201,40 @@ def remedies(c):
 
 
 def completion(c):
-    """The shell offers what --help lists, and knows which options are followed by a value."""
+    """The shell offers the commands, their own options, and the kinds of their values."""
+    os.mkdir(f"{c.root}/shown.d")
+    write(f"{c.root}/shown.f", "")
     script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../cli/distcloud.bash")
     ask = '. "$0"; COMP_WORDS=(distcloud "$@"); COMP_CWORD=$#; _distcloud; printf "%s\\n" "${COMPREPLY[@]}"'
     for words, wanted in ((["s"], "scrub server site snapshot status"),
                           (["--json", "server", "u"], "undrain"),
                           (["-t", "5s", "--since", "1h", "vote", ""], "add move remove"),
-                          (["disk", "replace", "--y"], "--yes")):
+                          (["disk", "replace", "--y"], "--yes"),
+                          (["status", "--"], "--config --help --json --timeout"),
+                          (["durability", "set", "--t"], "--takeover --timeout"),
+                          (["durability", "set", "--lag", "1s", "/vm", ""], "default local"),
+                          (["policy", "set", "--alone", ""], "go-on wait"),
+                          (["policy", "set", "--trash", "=", "o"], "off"),
+                          (["cert", "renew", ""], "admin all"),
+                          (["vote", "move", ""], ""),
+                          (["drill", "r"], "reports revive run"),
+                          (["snapshot", "list", f"{c.root}/shown"], f"{c.root}/shown.d {c.root}/shown.f"),
+                          (["snapshot", "delete", "/vm", f"{c.root}/shown"], ""),
+                          (["join", "--data", f"{c.root}/shown"], f"{c.root}/shown.d")):
         c.cases += 1
         done = subprocess.run(["bash", "-c", ask, script, *words], text=True, capture_output=True, timeout=120,
                               env={"PATH": f"{os.path.abspath(c.bindir)}:{os.environ['PATH']}"})
         if sorted(set(done.stdout.split())) != wanted.split():
             c.problems.append(f"{words} is not completed to {wanted}: {done.stdout}{done.stderr}")
+
+
+def group_help(c):
+    """--help behind the first word of several commands lists these, and no others."""
+    for first, one in (("snapshot", "snapshot rollback"), ("scrub", "scrub status")):
+        c.cases += 1
+        said = subprocess.run([os.path.join(c.bindir, "distcloud"), first, "--help"], text=True, capture_output=True, timeout=120).stdout
+        if f"\n  {one} " not in said or "site list" in said:
+            c.problems.append(f"distcloud {first} --help: {said}")
 
 
 def main():
@@ -228,6 +250,7 @@ def main():
         wrong_commands(c)
         remedies(c)
         completion(c)
+        group_help(c)
         for kind in KEEPS_DATA:
             late_address(c, kind)
     print("\n".join(c.problems) or f"{c.cases} wrong calls, each refused with a reason")

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cli/arguments.h"
+#include "cli/options.h"
 #include "cli/output/table.h"
 #include "cli/table.h"
 #include "common/base/mem.h"
@@ -53,7 +54,7 @@ Test(commands, each_is_found_by_its_words_and_has_its_own_help)
 	}
 }
 
-/* The shell's completion finds options there. */
+/* The shell's completion finds the values of options there. */
 Test(commands, help_names_every_option)
 {
 	FOR_EACH_ROW(row)
@@ -80,10 +81,33 @@ Test(commands, options_stand_anywhere_and_may_be_abbreviated)
 	cr_assert_str_eq(ctl_value(&c, &data), "/c");
 }
 
+Test(commands, an_abbreviation_of_a_release_keeps_its_meaning)
+{
+	const struct command_option scheduled = {.name = "scheduled"}, every = {.name = "every"};
+	const char *name;
+
+	cr_assert_str_eq(parsed("drill now --sc"), "drill now"); /* not --scrub-every */
+	cr_assert(ctl_has(&c, &scheduled));
+	cr_assert_str_eq(parsed("snapshot schedule --e=day --k 7 x"), "snapshot schedule");
+	cr_assert_str_eq(ctl_value(&c, &every), "day");
+	cr_assert_str_eq(parsed("nbd uri --re x"), "nbd uri"); /* not --rebuild-after */
+	cr_assert_str_eq(parsed("policy set --scr 1d"), "policy set");
+	cr_assert(options_with_value("--m", &name) && strcmp(name, "mount") == 0);
+	cr_assert(options_with_value("--file", &name) && strcmp(name, "files") == 0);
+}
+
+Test(commands, all_accept_yes)
+{
+	cr_assert_str_eq(parsed("leave --yes"), "leave");
+	cr_assert_str_eq(parsed("project remove --delete-files --yes team"), "project remove");
+	cr_assert_str_eq(parsed("--yes cert withdraw"), "cert withdraw");
+}
+
 Test(commands, a_mistake_is_named, .init = cr_redirect_stderr)
 {
 	static const char *const lines[] = {
-		"why", "why a b --yes", "top --yes", "top --site a", "rescue a", "invite --valid x", "-j drill",
+		"why", "why a b --yes", "top --finish", "top --site a", "rescue a", "invite --valid x",
+		"-j drill",
 	};
 
 	for (unsigned i = 0; i < ARRAY_LEN(lines); i++)
@@ -92,15 +116,13 @@ Test(commands, a_mistake_is_named, .init = cr_redirect_stderr)
 	cr_assert_stderr_eq_str(
 		"distcloud: an argument is missing; see distcloud why --help\n"
 		"distcloud: an argument too many; see distcloud why --help\n"
-		"distcloud: --yes is for snapshot delete, snapshot rollback, snapshot export, durability set, "
-		"durability takeover, drill now, disk add, disk replace and machine remove; "
-		"see distcloud top --help\n"
+		"distcloud: --finish is for upgrade; see distcloud top --help\n"
 		"distcloud: one of the options is for another command; see distcloud top --help\n"
 		"distcloud: --to is missing; see distcloud rescue --help\n"
 		"distcloud: --valid takes a duration such as 90s, 30min, 12h or 2d; see distcloud invite "
 		"--help\n"
 		"distcloud: drill needs a subcommand: now, schedule, unschedule, reports, stop, hold, target, "
-		"revive; see distcloud --help\n");
+		"revive; see distcloud drill --help\n");
 }
 
 Test(table, counts_characters_and_cuts_no_cell, .init = cr_redirect_stdout)
