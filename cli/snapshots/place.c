@@ -143,7 +143,7 @@ static bool place_open(struct place *p, const char *given)
 	       fail("%s: %s", shown(p->dir, NULL), err_text(-errno));
 }
 
-static void place_close(struct place *p)
+void place_close(struct place *p)
 {
 	shut(p->fd);
 	mem_free(p->dir);

@@ -116,6 +116,7 @@ void shut(int fd);                                    /* if it is one */
 
 enum ctl_exit place_run(struct ctl *c, const char *given,
                         enum ctl_exit (*run)(struct ctl *c, const struct place *p));
+void place_close(struct place *p);
 int place_snapshots(const struct place *p);              /* opens .snapshots */
 int place_taken(const struct place *p, const char *name); /* opens .snapshots/NAME */
 char *place_path(const struct place *p, const char *name, const char *file); /* mem_free() it */
@@ -142,6 +143,14 @@ bool taken_all(const struct place *p, struct taken **out, unsigned *n);
 void taken_free(struct taken *t);
 json_t *taken_json(const struct place *p, const struct taken *t);
 const char *time_text(uint64_t ms); /* lives until the next call */
+
+/* --- guests.c: a guest is a directory with a regular file, whose name does not begin with a dot --- */
+
+/* The entries of `p` that may be guests. names_free() them in any case. */
+bool guests_read(const struct place *p, struct names *out);
+/* -ENOENT: it is gone, or no directory any more. place_close() it in any case. */
+MUST_CHECK int guest_open(const struct place *p, const char *name, struct place *out);
+bool guest_has_files(const struct place *guest); /* true also if it cannot be read */
 
 /* --- work_sys.c: many requests at a time, since each may take a round trip --- */
 
