@@ -71,6 +71,17 @@ unsigned vol_get_open_files(const struct volume *v, struct vol_open_file *out, u
 	return n;
 }
 
+/* Of the unsynced ones at least some blocks are stale. Neither they nor the attribute record make it more than
+ * the file has. */
+static uint64_t stale_blocks_of(const struct file *f)
+{
+	if (!f->inode.known || (stale_empty(&f->blocks.stale) && !f->blocks.unsynced_n))
+		return f->blocks.unsynced_n;
+	const uint64_t blocks = DIV_UP(f->inode.current.size, file_block_bytes(f));
+
+	return MIN(stale_count(&f->blocks.stale, blocks) + f->blocks.unsynced_n, MAX(blocks, (uint64_t)1));
+}
+
 void vol_get_stats(const struct volume *v, struct vol_stats *out)
 {
 	struct file *f;
@@ -82,10 +93,6 @@ void vol_get_stats(const struct volume *v, struct vol_stats *out)
 	for (f = v->ledger.wanted; f; f = f->ledger.next)
 		out->buffered_bytes += f->ledger.bytes;
 	out->stale_blocks = 0;
-	for (f = v->lease.held_lru; f; f = f->lease.lru_next) {
-		if (!stale_empty(&f->blocks.stale) && f->inode.known)
-			out->stale_blocks +=
-			    stale_count(&f->blocks.stale, DIV_UP(f->inode.current.size, file_block_bytes(f)));
-		out->stale_blocks += f->blocks.unsynced_n; /* at least some of their blocks are stale */
-	}
+	for (f = v->lease.held_lru; f; f = f->lease.lru_next)
+		out->stale_blocks += stale_blocks_of(f);
 }
