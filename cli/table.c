@@ -86,6 +86,8 @@
 	ROW(rebalance_status, TASK_MAINTENANCE) \
 	ROW(rebalance_start, TASK_MAINTENANCE) \
 	ROW(rebalance_stop, TASK_MAINTENANCE) \
+	ROW(rebuild_pause, TASK_MAINTENANCE) \
+	ROW(rebuild_resume, TASK_MAINTENANCE) \
 	ROW(check, TASK_CONFIGURATION) \
 	ROW(format, TASK_CONFIGURATION) \
 	ROW(init, TASK_CONFIGURATION)

@@ -20,6 +20,8 @@ static void say_changed(const char *what, const json_t *reply, const char *done)
 {
 	if (!json_is_true(json_object_get(reply, "changed")))
 		printf("%s: nothing to do, it is so already\n", what);
+	else if (json_object_get(reply, "given_up") && done == drained)
+		printf("%s: the cluster had drained it by itself; now it stays drained if it returns\n", what);
 	else if (!json_is_true(json_object_get(reply, "missed")))
 		printf("%s: %s\n", what, done);
 	if (*ctl_text(reply, "costs"))

@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "hint-server/catalog/rebuild.h"
 
 #include <stdio.h>
 #include <sys/random.h>
@@ -75,6 +76,15 @@ static bool has_ca(struct setup *s)
 	return has;
 }
 
+static bool turn_rebuilds_on(struct setup *s)
+{
+	json_t *reply = ctl_cert_order(&s->ctl, "policy-times",
+	                               json_pack("{s:i}", "rebuild_after_s", REBUILD_AFTER_USUAL_S));
+
+	json_decref(reply);
+	return reply != NULL;
+}
+
 static bool start(struct setup *s)
 {
 	const bool certified = keyring_has_valid_cert(&s->ctl.keys->ring);
@@ -85,7 +95,7 @@ static bool start(struct setup *s)
 	if (!install_start(s, true) || !install_start(s, false) || !(status = install_wait(s)))
 		return false;
 	status_free(status);
-	return has_ca(s) && (certified || ctl_issue_admin(&s->ctl));
+	return has_ca(s) && (certified || ctl_issue_admin(&s->ctl)) && turn_rebuilds_on(s);
 }
 
 static enum ctl_exit finish(struct setup *s)

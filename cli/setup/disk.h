@@ -41,4 +41,5 @@ bool disk_choose(struct disk_work *w, const char *dir); /* sets w->disk, also to
 bool disk_is_in_use(const struct disk_work *w);         /* nothing is left to do for it */
 void disk_say_plan(const struct disk_work *w);
 bool disk_add(struct disk_work *w, bool rebuilds);
+bool disk_takes_replicas(struct disk_work *w); /* undoes any drain of its id */
 bool disk_remove_line(struct setup *s, const struct disk *d); /* and its sandbox */

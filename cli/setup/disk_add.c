@@ -198,7 +198,7 @@ static bool add_line(struct disk_work *w)
 }
 
 /* The cluster remembers that an id was drained, also after it has forgotten the server. */
-static bool takes_replicas(struct disk_work *w)
+bool disk_takes_replicas(struct disk_work *w)
 {
 	json_t *reply = ctl_cert_order(
 		&w->s->ctl, "drain",
@@ -215,7 +215,7 @@ bool disk_add(struct disk_work *w, bool rebuilds)
 	if (is_new && (!others_reach_it(w) || !add_line(w)))
 		return false;
 	if (disk_format(w, rebuilds))
-		return (disk_start(w) && takes_replicas(w)) ||
+		return (disk_start(w) && disk_takes_replicas(w)) ||
 		       setup_fail("the disk is not in use yet: repeat this command, and it goes on");
 	if (is_new && !disk_is_formatted(&w->disk) && files_erase_server(&w->disk.server) &&
 	    disk_remove_line(w->s, &w->disk))

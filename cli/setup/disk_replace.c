@@ -257,11 +257,20 @@ static bool plan_in_place(struct disk_work *w)
 	return true;
 }
 
+static bool was_given_up(const struct disk_work *w)
+{
+	FOR_EACH_IN(p, &w->status->checks)
+		if ((p->code == PROBLEM_REBUILD_RUNNING || p->code == PROBLEM_REBUILT) &&
+		    p->server == w->disk.server.id)
+			return true;
+	return false;
+}
+
 static enum ctl_exit in_place(struct disk_work *w)
 {
 	const struct disk *d = &w->disk;
 	struct setup *s = w->s;
-	const bool earlier = disk_is_formatted(d);
+	const bool earlier = disk_is_formatted(d), given_up = was_given_up(w);
 	enum ctl_exit code = CTL_FAILED;
 
 	if (!plan_in_place(w))
@@ -275,7 +284,7 @@ static enum ctl_exit in_place(struct disk_work *w)
 		                 "the command", d->server.id, d->name);
 		return CTL_FAILED;
 	}
-	if (disk_format(w, true) && disk_start(w)) {
+	if (disk_format(w, true) && disk_start(w) && (!given_up || disk_takes_replicas(w))) {
 		setup_unlock(s);
 		code = watch_rebuild(w);
 	}
@@ -284,8 +293,10 @@ static enum ctl_exit in_place(struct disk_work *w)
 		return code;
 	}
 	if (code == CTL_OK) {
-		setup_say(s, "the disk of core server %" PRIu32 " %s, and has its data again%s", d->server.id,
+		setup_say(s, "the disk of core server %" PRIu32 " %s, and %s%s", d->server.id,
 		          earlier ? "was replaced by an earlier run" : "is replaced",
+		          given_up ? "gets its share back from the other disks; see distcloud rebalance status"
+		                   : "has its data again",
 		          earlier ? ". Nothing was formatted now" : "");
 		files_remove(d->server.directory, DISK_REBUILDING);
 	}

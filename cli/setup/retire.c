@@ -28,7 +28,7 @@ bool retire_drain(struct setup *s, const struct server_list *servers, bool made_
 		good = reply != NULL;
 		if (!made_up_for && *ctl_text(reply, "costs"))
 			setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
-		if (json_is_true(json_object_get(reply, "changed")))
+		if (json_is_true(json_object_get(reply, "changed")) && !json_object_get(reply, "given_up"))
 			LIST_ADD(&begun, server);
 		json_decref(reply);
 	}

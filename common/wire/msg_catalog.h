@@ -102,6 +102,8 @@
 #define MSG_OP_POLICY(X) OP_FIELDS(X) X(u8, go_on) X(u16, prefer) /* as in struct catalog_policy */
 #define LEVEL_POLICY_TIMES 28
 #define MSG_OP_POLICY_TIME(X) OP_FIELDS(X) X(u8, which) X(u32, seconds) /* which: enum policy_time */
+#define LEVEL_REBUILD 28
+#define MSG_OP_REBUILD(X) OP_FIELDS(X) X(u8, what) X(u32, server) X(u64, value) /* catalog/rebuild.h */
 #define MSG_OP_SIDE(X) OP_FIELDS(X) X(u16, site) /* 0: the verdict is lifted */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */
 #define MSG_OP_SITE(X) OP_FIELDS(X) X(span, map) /* of the one site, without servers */

@@ -115,7 +115,7 @@ void catalog_abort(struct catalog *c);
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
  * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side, op_compression, op_shown
- * and op_policy_time use no slot
+ * op_rebuild and op_policy_time use no slot
  * (session 0, slot 0xffff); they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
@@ -152,7 +152,7 @@ void catalog_abort(struct catalog *c);
  *                 server in no site that is known (op_site).
  *   op_drain      EXISTS: it is so. NO_SPACE: it is the last server, or files would become less safe and
  *                 that is not confirmed; or the map is full.
- *                 NOT_FOUND: no core server is called that.
+ *                 NOT_FOUND: no core server is called that. A drain by the leader becomes the operator's.
  *   op_quorums    OK also when some of the files are refused: r_hold names them. LOST: not the holder in that
  *                 epoch. BUSY: it may not go on alone.
  *   op_compression, op_policy_time  EXISTS: it is so.
@@ -232,6 +232,7 @@ enum drain_word {
 
 /* What the map offers without one core server, or with server 0 without all of a site. */
 struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site);
+bool catalog_drain_changes(uint8_t flags, enum drain_word word); /* of a core server with these flags */
 /* As op_drain would answer. */
 enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_word word);
 /* The same of all core servers of the site together; NOT_FOUND: it has none. */
@@ -315,9 +316,11 @@ enum catalog_server_flag {
 	CATALOG_SERVER_REFUSED = 1,  /* its disk shows less than is remembered: it gets no session */
 	CATALOG_SERVER_BLANK = 2,    /* its disk was replaced: files up to complete_from are unknown */
 	CATALOG_SERVER_MAPPED = 4,   /* in the current map */
-	CATALOG_SERVER_DRAINED = 8,  /* taken out of the map by the operator */
+	CATALOG_SERVER_DRAINED = 8,  /* taken out of the map */
 	CATALOG_SERVER_FORGOTTEN = 16, /* the operator said that it will not come back */
 	CATALOG_SERVER_ABSENT = 32,  /* it took no part in the restore, and has not registered since */
+	CATALOG_SERVER_GIVEN_UP = 64, /* it was drained by the leader, and returns by itself (rebuild.h) */
+	CATALOG_SERVER_REBUILT = 128, /* ... and its files have moved */
 };
 
 #define CATALOG_ENDED_MAX 8 /* sessions of a server that are remembered: what they held can be reclaimed */

@@ -69,6 +69,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_side,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_accept,      r_status,  NO_SLOT, NULL,       NULL,         touch_accept, NULL) \
 	OP(op_drain,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_rebuild,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_balance,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_site,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	/* --- local durability --- */ \

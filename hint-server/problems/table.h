@@ -66,6 +66,28 @@
 	X(CORE_DOWN_DRAINING, "core-down-draining", ERROR, DATA, \
 	  "{server} is down, and is being drained", \
 	  "wait until its files have moved, or start it") \
+	X(REBUILD_WAITS, "rebuild-waits", NOTICE, NOTHING, \
+	  "the data of {server}{more} will be rebuilt in {detail}", \
+	  "if it is only away for maintenance, run distcloud rebuild pause") \
+	X(REBUILD_HELD, "rebuild-held", NOTICE, NOTHING, \
+	  "the data of {server}{more} will not be rebuilt, since {detail}", \
+	  "{other}") \
+	X(REBUILD_BLOCKED, "rebuild-blocked", WARNING, NOTHING, \
+	  "the data of {server}{more} is not rebuilt, since {detail}", \
+	  "{other}") \
+	X(REBUILD_RUNNING, "rebuild-running", WARNING, NOTHING, \
+	  "the data of {server} is being rebuilt on the other disks of {name}", \
+	  "wait, and stop no other core server; distcloud rebalance status says how much is left") \
+	X(REBUILT, "rebuilt", WARNING, NOTHING, \
+	  "{server} is dead, and its data is rebuilt on the other disks of {name}", \
+	  "start it, or mount a new disk and run distcloud disk replace {id} on its machine; if it is " \
+	  "gone for good: distcloud server forget {id}") \
+	X(REBUILD_PAUSED, "rebuild-paused", NOTICE, NOTHING, \
+	  "no dead disk is rebuilt for another {detail}", \
+	  "distcloud rebuild resume ends the pause") \
+	X(REBUILD_OFF, "rebuild-off", NOTICE, NOTHING, \
+	  "the data of a dead disk is rebuilt only on your command", \
+	  "run distcloud policy set --rebuild-after 1h, or --rebuild-after never to keep it so") \
 	X(ACCESS_DOWN, "access-down", ERROR, ACCESS, \
 	  "{server} is down", \
 	  "start it, or repair its network; if it is gone for good: distcloud server forget {id}") \

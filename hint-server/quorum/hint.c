@@ -79,6 +79,7 @@ void hint_lose(struct hint *h, bool tell)
 	requests_drop(h, tell);
 	orders_drop(h, tell);
 	beats_drop(h, tell);
+	auto_rebuild_drop(h);
 	jobs_drop(h);
 	leases_drop(h);
 	sessions_drop(h);
@@ -210,6 +211,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 		next = MIN(next, lock_waits_tick(h, now));
 		next = MIN(next, jobs_tick(h, now));
 		next = MIN(next, purge_tick(h, now));
+		next = MIN(next, auto_rebuild_tick(h, now));
 		(void)level_start_new(h);
 		next = MIN(next, lease_drain_tick(h, now));
 		next = MIN(next, duplicates_tick(h, now));

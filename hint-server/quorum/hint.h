@@ -140,6 +140,8 @@ MUST_CHECK enum status hint_set_policy(struct hint *h, bool go_on, uint16_t pref
 MUST_CHECK enum status hint_set_compression(struct hint *h, bool on); /* from LEVEL_COMPRESSION on */
 /* From LEVEL_POLICY_TIMES on. 0 seconds: never, or off. */
 MUST_CHECK enum status hint_set_policy_time(struct hint *h, enum policy_time which, uint32_t seconds);
+/* From LEVEL_REBUILD on: no rebuild begins by itself for so long. 0 ends a pause. NOT_LEADER, EXISTS. */
+MUST_CHECK enum status hint_pause_rebuilds(struct hint *h, uint32_t seconds);
 /* Lets garbage be collected again after a restore. NOT_LEADER; EXISTS: none is open. */
 MUST_CHECK enum status hint_end_restore(struct hint *h);
 /* Starts or stops moving files to core servers that were added or have grown. EXISTS, NOT_LEADER. */

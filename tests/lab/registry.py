@@ -150,6 +150,7 @@ TESTS = [
     *script("operations/follow_writer.py", full("follow_writer", 25)),
     *script("operations/drain.py", full("drain", 50, megabytes=2100)),
     *script("operations/dead_drain.py", quick("dead_drain", 15, "repair", megabytes=1200)),
+    *script("operations/rebuild.py", quick("rebuild", 15, "repair", megabytes=1200)),
     *script("operations/rebalance.py", full("rebalance", 50, megabytes=1600)),
     *script("operations/why.py", full("why", 55), needs="qemu-system-x86_64"),
     *script("operations/listings.py", quick("listings", 30, "listings", megabytes=400), needs="nft"),

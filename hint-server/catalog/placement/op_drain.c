@@ -2,7 +2,8 @@
  *
  * A drained server leaves the map at once, and nothing new is placed on it. Files that are placed by older
  * maps use it until their replicas have moved (rebalance.c), as long as it runs. It has sessions meanwhile
- * and afterwards, and may come back. */
+ * and afterwards, and may come back. The leader drains dead ones too (op_rebuild.c), and an operator's order
+ * takes such a drain over. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -126,6 +127,13 @@ static void leave_map(struct catalog *c, const struct map_server *s)
 	map_publish(c, next);
 }
 
+bool catalog_drain_changes(uint8_t flags, enum drain_word word)
+{
+	if (word == DRAIN_UNDO)
+		return flags & CATALOG_SERVER_DRAINED;
+	return !(flags & CATALOG_SERVER_DRAINED) || flags & CATALOG_SERVER_GIVEN_UP;
+}
+
 enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_word word)
 {
 	const bool drain = word != DRAIN_UNDO;
@@ -133,7 +141,7 @@ enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_
 
 	if (!server_load(c, server, &s) || s.kind != SERVER_CORE)
 		return STATUS_NOT_FOUND;
-	if (drain == !!(s.flags & CATALOG_SERVER_DRAINED))
+	if (!catalog_drain_changes(s.flags, word))
 		return STATUS_EXISTS;
 	if (drain && map_find_server(c->map, server) &&
 	    (!can_leave(c, server, 0, word) || catalog_project_needs(c, server, 0)))
@@ -151,7 +159,7 @@ enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_
 		if (s.kind != SERVER_CORE || s.site != site)
 			continue;
 		known++;
-		others += drain != !!(s.flags & CATALOG_SERVER_DRAINED);
+		others += catalog_drain_changes(s.flags, word);
 	}
 	if (known == 0)
 		return STATUS_NOT_FOUND;
@@ -162,22 +170,30 @@ enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_
 	return STATUS_OK;
 }
 
-enum status op_drain(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+enum status drain_server(struct catalog *c, server_id_t id, enum drain_word word, uint8_t mark)
 {
-	const struct msg_op_drain *op = &m->op_drain;
-	const struct map_server *at = map_find_server(c->map, op->server);
-	const enum drain_word word = !op->drain ? DRAIN_UNDO : op->confirmed ? DRAIN_CONFIRMED : DRAIN_SAFE;
-	enum status status = catalog_can_drain(c, op->server, word);
+	const struct map_server *at = map_find_server(c->map, id);
+	const enum status status = catalog_can_drain(c, id, word);
+	const bool drain = word != DRAIN_UNDO;
 	struct server_record s;
 
-	(void)reply;
-	if (status != STATUS_OK || !server_load(c, op->server, &s))
+	if (status != STATUS_OK || !server_load(c, id, &s))
 		return status;
-	s.flags ^= CATALOG_SERVER_DRAINED;
-	if (op->drain && at)
+	s.flags &= (uint8_t)~(CATALOG_SERVER_DRAINED | SERVER_BY_LEADER);
+	s.flags |= drain ? CATALOG_SERVER_DRAINED | mark : 0;
+	if (drain && at)
 		leave_map(c, at);
-	else if (!op->drain && map_enter(c, &s) != STATUS_OK)
+	else if (!drain && map_enter(c, &s) != STATUS_OK)
 		return STATUS_NO_SPACE;
 	server_store(c, &s);
+	rebuild_reset(c, id);
 	return STATUS_OK;
+}
+
+enum status op_drain(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	const struct msg_op_drain *op = &m->op_drain;
+	const enum drain_word word = !op->drain ? DRAIN_UNDO : op->confirmed ? DRAIN_CONFIRMED : DRAIN_SAFE;
+
+	return drain_server(c, op->server, word, 0);
 }

@@ -162,6 +162,8 @@ enum status op_policy_time(struct catalog *c, const struct msg *m, struct catalo
 	if (c->policy.time[op->which].set && c->policy.time[op->which].seconds == op->seconds)
 		return STATUS_EXISTS;
 	c->policy.time[op->which] = (struct catalog_policy_time){op->seconds, true};
+	if (op->which == POLICY_REBUILD_AFTER && op->seconds == 0)
+		rebuild_forget_all(c);
 	put_u32le(bytes, op->seconds);
 	db_put(c, &k, bytes, sizeof(bytes));
 	return STATUS_OK;

@@ -19,6 +19,16 @@ void balance_at_once(struct catalog *c, uint64_t map); /* moves by that version 
 /* Puts the server into the map: a new version, unless it is there with the same data, or is drained.
  * NO_SPACE. */
 enum status map_enter(struct catalog *c, const struct server_record *s);
+/* As op_drain. `mark`: the flags that say who has drained it. */
+enum status drain_server(struct catalog *c, server_id_t id, enum drain_word word, uint8_t mark);
+
+/* --- op_rebuild.c --- */
+
+#define SERVER_BY_LEADER (CATALOG_SERVER_GIVEN_UP | CATALOG_SERVER_REBUILT)
+
+void rebuild_reset(struct catalog *c, server_id_t server); /* its time begins anew */
+void rebuild_forget_all(struct catalog *c);                /* what is known of the servers; a pause stays */
+bool rebuild_sound(struct catalog *c);
 
 /* --- rebalance.c --- */
 

@@ -26,6 +26,7 @@
  *   Q site              how many of these lists have a quorum within the site
  *   P 0, P 1            the policy and the verdict; compression is on (op_policy.c)
  *   P 2+which           a time of the policy that was set (enum policy_time)
+ *   A 0, A server       the pause of rebuilds; its usage and how long it is dead (op_rebuild.c)
  *   N server            the machine of a core server    K server    the keys of its receipts
  *   V 0, V server       the hint servers, one that was removed (hints.c)
  *   W 0, W number       how many projects there are, a project (op_project.c)

@@ -226,6 +226,7 @@ static void begin_incarnation(struct restore *r)
 	meta_changed(c);
 	timeline_begin_history(c, r->order->timeline);
 	policy_lift_verdict(c);
+	rebuild_forget_all(c);
 	keep_one_vote(r);
 	if (r->order->trust)
 		replace_trust(r);

@@ -1,4 +1,5 @@
 /* The core servers of a restore: finds them, fences them, reads their lists side by side, and records them. */
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
@@ -389,7 +390,7 @@ static void store_core(struct catalog *c, const struct restore_core *k)
 	else
 		s.flags |= CATALOG_SERVER_ABSENT;
 	if (map_find_server(c->map, s.id))
-		s.flags &= (uint8_t)~(CATALOG_SERVER_DRAINED | CATALOG_SERVER_FORGOTTEN);
+		s.flags &= (uint8_t)~(CATALOG_SERVER_DRAINED | CATALOG_SERVER_FORGOTTEN | SERVER_BY_LEADER);
 	else
 		s.flags |= CATALOG_SERVER_DRAINED;
 	s.ended[0] = (struct ended_session){meta_new_session(c), c->index}; /* or it would be a stranger */

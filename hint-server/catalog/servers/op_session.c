@@ -81,7 +81,7 @@ enum status op_forget(struct catalog *c, const struct msg *op, struct catalog_re
 	(void)reply;
 	if (status != STATUS_OK || !server_load(c, op->op_forget.server, &s))
 		return status;
-	s.flags |= CATALOG_SERVER_FORGOTTEN;
+	s.flags = (uint8_t)(s.flags & ~SERVER_BY_LEADER) | CATALOG_SERVER_FORGOTTEN;
 	server_store(c, &s);
 	return STATUS_OK;
 }
@@ -192,7 +192,8 @@ static bool never_served(const struct server_record *s, const struct msg_op_sess
 static bool keeps_site(const struct catalog *c, const struct server_record *s, const struct msg_op_session *op)
 {
 	return catalog_level(c) >= LEVEL_NAMED_SITES && op->kind == SERVER_CORE && s->site != 0 &&
-	       op->disk == s->disk && !(s->flags & CATALOG_SERVER_DRAINED);
+	       op->disk == s->disk &&
+	       (!(s->flags & CATALOG_SERVER_DRAINED) || s->flags & CATALOG_SERVER_GIVEN_UP);
 }
 
 /* A start that the disk had no room to count is judged like any other, but not remembered: the next process may

@@ -190,7 +190,7 @@ json_t *admin_refuse_with(enum status *status, enum status s, char *text)
 }
 
 /* {"server": id} or {"site": name}, {"drain": bool, "confirm": bool} -> {"changed": false if it is so already,
- * "costs": what was confirmed} */
+ * "costs": what was confirmed, "given_up": the leader had drained that server} */
 static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
@@ -199,6 +199,7 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	const server_id_t server = name ? 0 : (server_id_t)json_integer_value(json_object_get(args, "server"));
 	const bool drain = json_is_true(json_object_get(args, "drain"));
 	char *text = drain ? project_needs_server(h, server, site) : NULL;
+	struct catalog_server before;
 	enum drain_word word;
 	enum status s;
 	json_t *o;
@@ -219,6 +220,8 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	if (s == STATUS_OK || s == STATUS_EXISTS) {
 		admin_put_bool(o, "changed", s == STATUS_OK);
 		admin_put_text(o, "costs", text ? text : "");
+		if (catalog_server(h->catalog, server, &before) && before.flags & CATALOG_SERVER_GIVEN_UP)
+			admin_put_bool(o, "given_up", true);
 	}
 	mem_free(text);
 	return o;
@@ -293,6 +296,7 @@ static const struct admin_verb verbs[] = {
 	{"forget", run_forget, 0},
 	{"rebalance", run_rebalance, 0},
 	{"rebuilds", rebuilds_run, 0},
+	{"rebuild-pause", auto_rebuild_run_pause, LEVEL_REBUILD},
 	{"policy", policy_run, LEVEL_QUORUMS},
 	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
 	{"policy-times", policy_run_times, LEVEL_POLICY_TIMES},

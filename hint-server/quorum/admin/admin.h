@@ -23,12 +23,21 @@ struct admin_term {
 		nsec_t due;
 	} purge;
 	nsec_t members_due;             /* the next look for sessions of removed projects */
+	struct disk_watch {             /* auto_rebuild.c */
+		struct watched_disk *disks;
+		nsec_t looked_at;
+		nsec_t paused;          /* of the pause has passed, and is not in the log yet */
+	} watch;
 };
 
 /* --- admin.c --- */
 void admin_recv(struct hint *h, const struct msg *m);
 void order_applied(struct hint *h, struct order *o, enum status status);
 void orders_drop(struct hint *h, bool tell);             /* the term ends; tell: answer NOT_LEADER */
+
+/* --- auto_rebuild.c --- */
+nsec_t auto_rebuild_tick(struct hint *h, nsec_t now);    /* drains dead disks, and takes them back */
+void auto_rebuild_drop(struct hint *h);                  /* the term ends */
 
 /* --- purge.c --- */
 nsec_t purge_tick(struct hint *h, nsec_t now);           /* ends the files and sessions of removed projects */

@@ -34,7 +34,7 @@ enum status hint_drain_site(struct hint *h, uint16_t site, enum drain_word word)
 	s = catalog_can_drain_site(h->catalog, site, word);
 	while (s == STATUS_OK && catalog_server_next(h->catalog, server.id, &server))
 		if (server.kind == SERVER_CORE && server.site == site &&
-		    (word != DRAIN_UNDO) != !!(server.flags & CATALOG_SERVER_DRAINED))
+		    catalog_drain_changes(server.flags, word))
 			propose(h, server.id, word);
 	return s;
 }

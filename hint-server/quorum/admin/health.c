@@ -148,7 +148,8 @@ static void judge_server(struct hint *h, const struct catalog_server *s, struct 
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 
-	if (hint_server_state(h, s) == SERVER_DRAINED || restored_needs(h, s->id))
+	if (hint_server_state(h, s) == SERVER_DRAINED || s->flags & CATALOG_SERVER_REBUILT ||
+	    restored_needs(h, s->id))
 		return;
 	if (!is_well(h, s)) {
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
@@ -223,6 +224,7 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		restored_judge(h, status, files_max);
 		judge_refused(h, status);
 		judge_servers(h, status);
+		health_judge_rebuilds(h, status);
 		health_judge_local(h, status, 0);
 		health_judge_snapshots(h, status, 0);
 		health_judge_pages(h, status);

@@ -27,6 +27,9 @@ const char *health_local_exception(struct hint *h, project_t project); /* to fol
 void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project);
 bool health_rollback_interrupted(struct hint *h, uint64_t ino);
 
+/* --- health_rebuild.c --- */
+void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
+
 /* --- health_drill.c --- */
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
 void health_judge_drills(struct hint *h, struct cluster_status *status);

@@ -23,6 +23,10 @@ json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] 
  * sites that were added may be among them}. */
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
 
+/* --- auto_rebuild.c --- */
+/* The verb "rebuild-pause": {"seconds": 0 ends it} -> {"changed", "paused_s"} */
+json_t *auto_rebuild_run_pause(void *ctx, const json_t *args, enum status *status);
+
 /* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
 void certs_warn(struct hint *h, struct cluster_status *status); /* by the catalog and the servers' reports */
 json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);

@@ -1,0 +1,72 @@
+/* rebuild pause, rebuild resume: keep the leader from rebuilding disks that are only away for maintenance. */
+#include "cli/commands/commands.h"
+
+#include <stdio.h>
+
+#include "hint-server/catalog/rebuild.h"
+
+#define PAUSE_USUAL (4 * 3600 * NSEC_SEC)
+
+static void print_pause(const json_t *reply)
+{
+	const nsec_t time = (nsec_t)ctl_number(reply, "paused_s") * NSEC_SEC;
+	char text[TIME_TEXT_BYTES];
+
+	if (time)
+		printf("rebuilds: none begins for %s, or until distcloud rebuild resume\n",
+		       time_format(time, text));
+	else if (json_is_true(json_object_get(reply, "changed")))
+		puts("rebuilds: the pause has ended");
+	else
+		puts("rebuilds: nothing to do, they are not paused");
+}
+
+static enum ctl_exit pause_for(struct ctl *c, nsec_t time)
+{
+	const struct shown pause = {"rebuild-pause", "rebuilds", NULL, print_pause};
+	json_t *args = json_pack("{s:I}", "seconds", (json_int_t)(time / NSEC_SEC));
+	const enum ctl_exit code = ctl_show(c, &pause, args);
+
+	json_decref(args);
+	return code;
+}
+
+static enum ctl_exit ctl_rebuild_pause(struct ctl *c, const char *text)
+{
+	nsec_t time = PAUSE_USUAL;
+
+	if (text && (!time_parse(text, &time) || time < NSEC_SEC || time > REBUILD_PAUSE_MAX_S * NSEC_SEC)) {
+		fputs("distcloud: rebuild pause takes a time from 1s to 30d, " TIME_EXAMPLES "\n", stderr);
+		return CTL_USAGE;
+	}
+	return pause_for(c, time);
+}
+
+static enum ctl_exit ctl_rebuild_resume(struct ctl *c, const char *none UNUSED)
+{
+	return pause_for(c, 0);
+}
+
+static const char rebuild_pause_help[] =
+	"usage: distcloud rebuild pause [TIME]\n\n"
+	"Before maintenance: for TIME, the cluster does not begin to rebuild the data of disks that are\n"
+	"down. TIME is 4h unless it is given, and 30d at most. It replaces an earlier pause. A rebuild\n"
+	"that has begun goes on.\n";
+
+const struct command command_rebuild_pause = {
+	.words = "rebuild pause",
+	.operands = "[TIME]",
+	.summary = "rebuild no dead disk during maintenance",
+	.help = rebuild_pause_help,
+	.arguments_max = 1,
+	.run = ctl_rebuild_pause,
+};
+
+const struct command command_rebuild_resume = {
+	.words = "rebuild resume",
+	.summary = "end that pause before its time",
+	.help = "usage: distcloud rebuild resume\n\n"
+		"Ends a pause. Disks that have been down for longer than policy set --rebuild-after allows\n"
+		"are rebuilt at once.\n",
+	.run = ctl_rebuild_resume,
+};
