@@ -257,7 +257,7 @@ TESTS = [
     *script("install/daily.py",
             quick("daily", 30, "disks"),
             *(full(f"daily_{part}", 35, words=part)
-              for part in ("replace", "remove", "reinstall", "plain", "growing", "rebuilding", "hint", "old")),
+              for part in ("replace", "remove", "reinstall", "plain", "growing", "rebuilding", "rebuilt", "hint", "old")),
             soak("disk-backlog", "a disk is replaced again while over 20,000 files wait for it", words="backlog"),
             needs="loop strace"),
     *script("install/ansible_fresh.py",

@@ -9,6 +9,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                remove    machine remove, with a successor
                reinstall the same, when the successor has the same name and address
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
+               rebuilt   both commands, after the cluster has rebuilt the dead disks by itself
                hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
@@ -264,6 +265,34 @@ def remove(cities):
     expect(heir.run("md5sum </datastore/web.img") == guest.sum, "the dead machine's image differs")
 
 
+def rebuilt(cities):
+    first, second, third = cluster(cities)
+    expect(first.json("policy show")["rebuild_after_s"] == 3600, "bootstrap has not turned rebuilds on")
+    second.run("distcloud disk add --yes /srv/two")
+    heir = cities.installed("heir", "203.0.113.20")
+    heir.run(f"distcloud join {first.invite()}")
+    first.run("for n in 1 2 3 4 5 6 7 8; do head -c 1M /dev/urandom >/datastore/idle$n; done; sync /datastore/idle*")
+    sums = first.run("md5sum /datastore/idle*")
+    first.run("distcloud policy set --rebuild-after 3s")
+
+    stop(second, "core")
+    second.run("rm -r /srv/distcloud; mkdir /srv/distcloud")
+    second.says(remedy(first, "rebuilt", 21) + " --yes", "gets its share back")
+    expect(state(first, 21) == "up", "the new disk gets no replicas")
+    stop(second, "core")
+    remedy(first, "rebuilt", 21)
+    second.says("distcloud disk replace --yes 21 /srv/new", "the disk is replaced")
+    expect(state(first, 21) is None, "the old disk is still listed")
+
+    lose(cities, third, first)
+    remedy(first, "rebuilt", 31)
+    first.says("distcloud machine remove --yes n1", "machine n1 is removed")
+    only_these_are_left(first, [11, 18, 19, 22, 23, 28, 29, 41, 48, 49])
+    expect(not any(c["code"].startswith("rebuil") for c in first.json("status")["checks"]), "a warning is left")
+    heir.write("/run/sums", sums)
+    heir.run("md5sum --quiet -c /run/sums")
+
+
 def reinstall(cities):
     first, second, _ = cluster(cities)
     guest = Guest(second, "/datastore/web.img")
@@ -444,5 +473,6 @@ def plain(cities):
 
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
-             "growing": growing, "rebuilding": rebuilding, "backlog": backlog, "hint": hint, "old": old}
+             "growing": growing, "rebuilding": rebuilding, "backlog": backlog, "hint": hint, "old": old,
+             "rebuilt": rebuilt}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))
