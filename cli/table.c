@@ -83,6 +83,7 @@
 	ROW(upgrade, TASK_MAINTENANCE) \
 	ROW(scrub, TASK_MAINTENANCE) \
 	ROW(scrub_status, TASK_MAINTENANCE) \
+	ROW(scrub_stop, TASK_MAINTENANCE) \
 	ROW(rebalance_status, TASK_MAINTENANCE) \
 	ROW(rebalance_start, TASK_MAINTENANCE) \
 	ROW(rebalance_stop, TASK_MAINTENANCE) \

@@ -3,6 +3,7 @@
  *   stats         counters: what every server has, what this one did, its space and scrub
  *   space         bytes: total, free, granted, reserve
  *   scrub         starts a full pass over the checksums
+ *   scrub-stop    ends the present one
  *   scrub-report  how far it is, and the pages that wait for repair
  *   file          {"ino": N, "from": BLOCK}: what this server holds of the file. Where that is many blocks it
  *                 counts some, and "next" is the one to go on from
@@ -35,6 +36,7 @@ static json_t *scrub_json(struct core *c)
 {
 	struct replica_bad bad[BAD_SHOWN_MAX];
 	struct replica_stats stats;
+	struct report_scrub scrub;
 	unsigned n = replica_get_bad(c->replica, bad, BAD_SHOWN_MAX);
 	json_t *o = json_object(), *list = json_array();
 
@@ -48,6 +50,13 @@ static json_t *scrub_json(struct core *c)
 		json_array_append_new(list, b);
 	}
 	admin_put_bool(o, "running", replica_scrubbing(c->replica));
+	replica_scrub_report(c->replica, &scrub);
+	admin_put(o, "completed_ms", scrub.completed_ms);
+	if (scrub.scheduled)
+		admin_put(o, "next_in_s", DIV_UP((uint64_t)scrub.next_ms, 1000));
+	admin_put_bool(o, "overdue", scrub.overdue);
+	admin_put_bool(o, "stalled", scrub.stalled);
+	admin_put(o, "bytes_scrubbed", scrub.bytes);
 	admin_put(o, "blocks_scrubbed", stats.scrubbed);
 	admin_put(o, "bad_pages_found", stats.bad_pages);
 	admin_put(o, "repaired", stats.repaired);
@@ -111,6 +120,8 @@ void core_report(struct server *s, struct server_report *r)
 	f->free_bytes = space.free + space.coming;
 	f->retained_bytes = store_retained_pages(c->store) * PAGE_BYTES;
 	report_bad_pages(c, r);
+	f->disk = s->env.levels.cluster >= LEVEL_SCRUBS ? store_disk_id(c->store) : 0;
+	replica_scrub_report(c->replica, &f->scrub);
 	core_backups_report(&c->backups, f);
 	f->backup_failed |= c->notes.failed;
 	f->backup_full |= c->notes.full;
@@ -164,6 +175,16 @@ static json_t *run_scrub(void *ctx, const json_t *args, enum status *status)
 	return scrub_json(ctx);
 }
 
+static json_t *run_scrub_stop(void *ctx, const json_t *args, enum status *status)
+{
+	struct core *c = ctx;
+	const bool running = replica_scrubbing(c->replica);
+
+	(void)args, (void)status;
+	replica_scrub_stop(c->replica);
+	return json_pack("{s:b}", "stopped", running);
+}
+
 static json_t *run_scrub_report(void *ctx, const json_t *args, enum status *status)
 {
 	(void)args, (void)status;
@@ -208,5 +229,6 @@ const struct admin_verb core_verbs[CORE_VERBS] = {
 	{"scrub-report", run_scrub_report, 0},
 	{"file", run_file, 0},
 	{"inventory", run_inventory, 0},
+	{"scrub-stop", run_scrub_stop, 0},
 	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
 };

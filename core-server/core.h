@@ -4,6 +4,7 @@
  * core_uv.c     session and replica, wired together; the end
  * seen_uv.c     the file that remembers the catalog
  * notes_uv.c    the file with the maps and the incarnation
+ * scrub_uv.c    the file with the scrub's record
  * backup_uv.c   its images of the catalog
  * admin.c       what `distcloud` may ask, answered in JSON
  * main_uv.c     what it is called with
@@ -18,6 +19,7 @@
 #include "core-server/inventory.h"
 #include "core-server/notes_uv.h"
 #include "core-server/replica/replica.h"
+#include "core-server/scrub_uv.h"
 #include "core-server/seen_uv.h"
 #include "core-server/store/store.h"
 
@@ -35,6 +37,7 @@ struct core {
 	struct replica *replica;
 	struct seen_file seen;
 	struct notes_file notes;
+	struct scrub_file scrub;
 	struct core_backups backups;
 	struct inventory inventory;
 	nsec_t valid_until;   /* as the replica was told */
@@ -63,7 +66,7 @@ void core_peer_down(struct server *s, server_id_t peer);
 void core_session_heard(struct server *s);
 
 /* --- admin.c --- */
-#define CORE_VERBS 7
+#define CORE_VERBS 8
 extern const struct admin_verb core_verbs[CORE_VERBS];
 void core_stats(struct server *s, json_t *o);
 void core_report(struct server *s, struct server_report *r);

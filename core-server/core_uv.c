@@ -142,6 +142,7 @@ static int serve(struct core *c, char *why, size_t why_size)
 	notes_file_open(&c->notes, &c->server);
 	core_backups_start(&c->backups, &c->server);
 	c->replica = replica_new(&c->server.env, c->store, &config);
+	scrub_file_open(&c->scrub, &c->server, c->replica);
 	server_start_session(&c->server, store_start_counter(c->store) + store_uncounted(c->store),
 	                     store_journal_position(c->store), &session_ops, c);
 	replica_set_catalog(c->replica, c->server.session);
@@ -267,5 +268,6 @@ nsec_t core_tick(struct server *s, nsec_t now)
 		server_stop(s, EXIT_FAILED);
 		return now;
 	}
+	scrub_file_tick(&c->scrub);
 	return due;
 }

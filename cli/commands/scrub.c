@@ -1,16 +1,17 @@
-/* scrub and scrub status. */
+/* scrub, scrub stop and scrub status. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
+#include <time.h>
 
-struct scrub_start {
+struct scrub_order {
 	json_t *rows;
 	bool failed;
 };
 
 static void add_start(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
 {
-	struct scrub_start *s = ctx;
+	struct scrub_order *s = ctx;
 
 	s->failed = s->failed || !answer;
 	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b}", "server", (json_int_t)server->id, "site",
@@ -20,19 +21,45 @@ static void add_start(struct ctl *c, const struct status_server *server, json_t 
 		       answer ? "scrub started" : "no answer");
 }
 
-static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
+static void add_stop(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+{
+	const bool stopped = json_is_true(json_object_get(answer, "stopped"));
+	struct scrub_order *s = ctx;
+
+	s->failed = s->failed || !answer;
+	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b, s:b}", "server", (json_int_t)server->id,
+	                                         "site", server->site, "answered", answer != NULL, "stopped",
+	                                         stopped));
+	if (!c->json)
+		printf("core server %" PRIu32 " (%s): %s\n", server->id, server->site,
+		       !answer ? "no answer, or it runs an earlier release"
+		       : stopped ? "scrub stopped" : "no scrub was running");
+}
+
+static enum ctl_exit order(struct ctl *c, const char *verb,
+                           void (*add)(struct ctl *, const struct status_server *, json_t *, void *))
 {
 	struct cluster_status *status = ctl_get_status(c);
-	struct scrub_start s = {json_array(), false};
+	struct scrub_order s = {json_array(), false};
 	enum ctl_exit code = status ? CTL_OK : CTL_FAILED;
 
 	if (status)
-		ctl_ask_all(c, &status->servers, SERVER_CORE, "scrub", NULL, add_start, &s);
+		ctl_ask_all(c, &status->servers, SERVER_CORE, verb, NULL, add, &s);
 	if (status && c->json)
 		code = ctl_print_json(s.rows);
 	json_decref(s.rows);
 	status_free(status);
 	return code == CTL_OK && s.failed ? CTL_DEGRADED : code;
+}
+
+static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
+{
+	return order(c, "scrub", add_start);
+}
+
+static enum ctl_exit ctl_scrub_stop(struct ctl *c, const char *unused UNUSED)
+{
+	return order(c, "scrub-stop", add_stop);
 }
 
 struct scrub_report {
@@ -57,7 +84,38 @@ static const char *cell_state(const json_t *row, const char *key)
 {
 	if (!json_is_true(json_object_get(row, "answered")))
 		return "?";
+	if (json_is_true(json_object_get(row, "stalled")))
+		return "stalled";
+	if (json_is_true(json_object_get(row, "overdue")))
+		return "overdue";
 	return json_is_true(json_object_get(row, key)) ? "running" : "idle";
+}
+
+/* Earlier releases do not tell it. */
+static const char *cell_completed(const json_t *row, const char *key)
+{
+	const time_t seconds = (time_t)(ctl_number(row, key) / 1000);
+	char text[32];
+	struct tm tm;
+
+	if (!json_object_get(row, key))
+		return "?";
+	if (!ctl_number(row, key) || !localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %R", &tm))
+		return "never";
+	return cell_printf("%s", text);
+}
+
+static const char *cell_next(const json_t *row, const char *key)
+{
+	const uint64_t s = ctl_number(row, key);
+
+	if (!json_object_get(row, key))
+		return "-";
+	if (s >= 2 * 86400)
+		return cell_printf("in %" PRIu64 " days", DIV_UP(s, 86400));
+	if (s >= 2 * 3600)
+		return cell_printf("in %" PRIu64 " h", DIV_UP(s, 3600));
+	return s >= 120 ? cell_printf("in %" PRIu64 " min", DIV_UP(s, 60)) : cell_printf("in %" PRIu64 " s", s);
 }
 
 static const struct column columns[] = {
@@ -67,7 +125,9 @@ static const struct column columns[] = {
 	{"BLOCKS", 10, 1, cell_number, "blocks_scrubbed"},
 	{"BAD FOUND", 10, 1, cell_number, "bad_pages_found"},
 	{"REPAIRED", 10, 1, cell_number, "repaired"},
-	{"BAD NOW", 10, 0, cell_number, "bad_pages_now"},
+	{"BAD NOW", 10, 2, cell_number, "bad_pages_now"},
+	{"LAST COMPLETE", -16, 2, cell_completed, "completed_ms"},
+	{"NEXT", 0, 0, cell_next, "next_in_s"},
 	{0},
 };
 
@@ -91,7 +151,8 @@ static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 static const char scrub_help[] =
 	"usage: distcloud scrub\n\n"
 	"Makes every core server verify every page it stores, in the background. Bad pages are repaired\n"
-	"from the other sites. Exit code 1 if a server did not answer.\n";
+	"from the other sites. Scrubs also begin by themselves: see policy set --scrub-every.\n"
+	"Exit code 1 if a server did not answer.\n";
 
 const struct command command_scrub = {
 	.words = "scrub",
@@ -101,12 +162,23 @@ const struct command command_scrub = {
 	.run = ctl_scrub,
 };
 
+const struct command command_scrub_stop = {
+	.words = "scrub stop",
+	.summary = "end the scrubs that are running",
+	.help = "usage: distcloud scrub stop\n\n"
+	        "Ends the scrub on every core server that runs one. Its next one begins a period later,\n"
+	        "at the start of the disk. Exit code 1 if a server did not answer.\n",
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_scrub_stop,
+};
+
 const struct command command_scrub_status = {
 	.words = "scrub status",
 	.summary = "how far that is, what it found and what waits for repair",
 	.help = "usage: distcloud scrub status\n\n"
-	        "Shows how far the scrub is on each core server, how many bad pages it found, how many were\n"
-	        "repaired and how many wait. Exit code 1 if pages wait or a server did not answer.\n",
+	        "Shows for each core server how far its present or last scrub got, how many bad pages were\n"
+	        "found and repaired since that began, and how many wait. Also when the last complete scrub\n"
+	        "ended, and when the next one begins. Exit code 1 if pages wait or a server did not answer.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_scrub_status,
 };

@@ -314,6 +314,7 @@ bool files_erase_server(const struct config *server)
 {
 	static const char *const stored[] = {
 		"data", "journal", "index", "catalog.seen", "catalog.notes", "catalog.notes.new",
+		"scrub", "scrub.new",
 		"backups", "votes.log", "catalog", "snapshot.in", "snapshot.out", "incidents", "history.rrd",
 		"restores", ".restoring", "hints.new", "hints", "stopped.new", "stopped", "tls", "identity",
 	};

@@ -483,6 +483,7 @@ static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r,
 	s->outvoted = r->status == STATUS_FENCED;
 	s->outvoted_at = n->sent;
 	s->env->compress = r->compress != 0;
+	s->scrub_every = r->scrub_every;
 }
 
 /* Replies may overtake each other. */
@@ -623,6 +624,11 @@ server_id_t session_leader(const struct session *s)
 bool session_outvoted(const struct session *s)
 {
 	return s->outvoted;
+}
+
+uint32_t session_scrub_every(const struct session *s)
+{
+	return s->scrub_every;
 }
 
 uint32_t session_exports(const struct session *s)

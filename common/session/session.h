@@ -124,6 +124,7 @@ bool session_outvoted(const struct session *s);
 uint32_t session_settings(const struct session *s); /* the highest heartbeat_reply.settings in this session */
 uint32_t session_policy(const struct session *s); /* the highest catalog_policy.number that it has heard of */
 uint32_t session_exports(const struct session *s); /* the same of catalog_projects.exports */
+uint32_t session_scrub_every(const struct session *s); /* seconds, by the last answer; 0: never, or unknown */
 struct catalog_seen session_seen(const struct session *s);
 /* For a core server without a valid session: from now on only a catalog that has been in this state takes it
  * (trap A19). */

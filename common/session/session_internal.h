@@ -67,6 +67,7 @@ struct session {
 	nsec_t outvoted_at; /* when the heartbeat was sent whose answer said so, or not */
 	uint32_t policy, settings;
 	uint32_t exports;
+	uint32_t scrub_every;
 	struct session_call naming; /* op_machine; under way if done is set */
 
 	struct catalog_seen seen;

@@ -81,6 +81,20 @@ static void code_details(struct coder *c, struct report_details *d)
 	}
 }
 
+static void code_scrub(struct coder *c, struct report_scrub *s)
+{
+	code_number(c, &s->running);
+	code_number(c, &s->bytes);
+	code_number(c, &s->completed_ms);
+	code_ms(c, &s->unverified_ms);
+	code_ms(c, &s->still_ms);
+	code_flag(c, &s->scheduled);
+	code_ms(c, &s->next_ms);
+	code_flag(c, &s->overdue);
+	code_flag(c, &s->stalled);
+	code_flag(c, &s->unsaved);
+}
+
 void code_server_report(struct coder *c, struct server_report *r)
 {
 	code_figures(c, &r->figures);
@@ -123,8 +137,12 @@ void code_server_report(struct coder *c, struct server_report *r)
 	}
 	for (struct report_stall *s = r->stall; s < r->stall + r->stalls; s++)
 		code_flag(c, &s->nbd);
-	if (c->writes ? r->details.stopped_well : c->in.left > 0)
+	if (c->writes ? r->details.stopped_well || r->figures.disk : c->in.left > 0)
 		code_flag(c, &r->details.stopped_well);
+	if (c->writes ? r->figures.disk != 0 : c->in.left > 0) {
+		code_number(c, &r->figures.disk);
+		code_scrub(c, &r->figures.scrub);
+	}
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

@@ -10,6 +10,7 @@
 #define LEVEL_REPORTS 26 /* from this level on servers send them */
 #define LEVEL_PROBLEMS 27 /* ... with their details, and the leader's summary has the codes of problems */
 #define LEVEL_STOPS 28 /* ... and with `stopped_well` */
+#define LEVEL_SCRUBS 28 /* core servers scrub unasked, keep a record of it, and report that and `disk` */
 
 enum report_what {
 	REPORT_SERVER = 1,   /* struct server_report, every second */
@@ -56,6 +57,19 @@ enum report_what {
 	X(http_failed)       /* 1: it is to serve HTTP, and cannot */ \
 	X(incidents_failed)  /* 1: it cannot write its file of incidents */
 
+/* A core server's passes over its disk. Its owner judges them, since only it knows for how long it has run. */
+struct report_scrub {
+	uint64_t running;              /* 1 or 0 */
+	uint64_t bytes;                /* that the present pass has verified, or else the last one */
+	uint64_t completed_ms;         /* since 1970: the end of the last complete pass; 0: there was none */
+	int64_t unverified_ms;         /* since then, or since the record was begun */
+	int64_t still_ms;              /* for so long the present pass has not advanced */
+	bool scheduled;                /* the next pass begins by itself, */
+	int64_t next_ms;               /* ... in so long */
+	bool overdue, stalled;
+	bool unsaved;                  /* the record cannot be written */
+};
+
 struct figures {
 	char site[REPORT_SITE_BYTES];
 	char version[32];
@@ -68,6 +82,8 @@ struct figures {
 	uint64_t local_behind_ms, local_commits; /* access, likewise: of local durability */
 	uint64_t nbd_clients, nbd_connections, nbd_refused, nbd_reconnects; /* access, likewise */
 	uint64_t retained_bytes; /* core, likewise: what only snapshots and clones see */
+	uint64_t disk;           /* core: the identity of its store; 0: neither this nor `scrub` is sent */
+	struct report_scrub scrub;
 	struct histogram loop;         /* iterations of the event loop */
 	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
 	unsigned reasons;

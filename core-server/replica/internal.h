@@ -203,9 +203,25 @@ struct replica {
 			nsec_t since, last;
 		} repair[TIDY_REPAIRS];  /* files that got installs lately */
 	} tidy;
-	struct {                  /* scrub.c */
+	struct pass {             /* scrub_pass.c; times are of env->now(), and may lie before its zero */
 		bool on, again, reading;
-		nsec_t due;
+		bool seek;                /* the store has yet to be told of `place` */
+		struct store_scrub_place place;
+		nsec_t due;               /* of the next step */
+		nsec_t every;             /* 0: never, or unknown */
+		bool kept;                /* there is a record, or is to be one */
+		bool ended;               /* any pass has, complete or not */
+		uint64_t completed_ms;    /* since 1970 */
+		nsec_t ended_at, completed_at, advanced_at;
+		nsec_t began;             /* this process, or the pass if that is later */
+		nsec_t catch_up_at, catch_up_after;
+		nsec_t record_at;         /* when the last one was made */
+		unsigned record_bad;      /* ... with so many bad pages */
+		bool record_due, unsaved;
+		unsigned n_doubted;       /* pages that were bad before the restart, and are read again */
+		struct replica_bad doubted[BAD_MAX];
+	} pass;
+	struct {                  /* scrub.c */
 		unsigned n_bad;
 		struct replica_bad bad[BAD_MAX];
 		unsigned next_bad;            /* the next one to report */
@@ -334,6 +350,8 @@ void tidy_add(struct replica *r, const uint8_t *answer, uint64_t map, uint64_t s
 void tidy_note_install(struct replica *r, file_id_t file);
 nsec_t tidy_tick(struct replica *r, nsec_t now);
 void tidy_stop(struct replica *r);
+void pass_init(struct replica *r);
+nsec_t pass_tick(struct replica *r, nsec_t now);
 nsec_t scrub_tick(struct replica *r, nsec_t now);
 void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page, struct store_range range);
 void scrub_note_pruned(struct replica *r, file_id_t file);

@@ -14,7 +14,7 @@ struct replica *replica_new(struct env *env, struct store *store, const struct r
 		r->config.exceptions_max = EXCEPTIONS_MAX;
 	if (r->config.list_few == 0)
 		r->config.list_few = LIST_FEW;
-	r->scrub.due = NSEC_NEVER;
+	pass_init(r);
 	doubt_load(r);
 	return r;
 }
@@ -155,6 +155,7 @@ nsec_t replica_tick(struct replica *r, nsec_t now)
 	due = MIN(due, collect_tick(r, now));
 	due = MIN(due, tidy_tick(r, now));
 	due = MIN(due, pins_tick(r, now));
+	due = MIN(due, pass_tick(r, now));
 	due = MIN(due, scrub_tick(r, now));
 	return due;
 }

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "common/base/env.h"
+#include "common/stats/report.h"
 #include "common/wire/msg.h"
 #include "core-server/store/store.h"
 
@@ -59,7 +60,8 @@ enum starved replica_starved(const struct replica *r); /* for heartbeats */
 nsec_t replica_tick(struct replica *r, nsec_t now);
 
 struct replica_stats {
-	uint64_t writes, reads, installs, seals, refused, bad_pages, repaired, scrubbed, malformed;
+	uint64_t writes, reads, installs, seals, refused, malformed;
+	uint64_t bad_pages, repaired, scrubbed; /* since the last pass of the scrub began */
 	uint64_t files_deleted, blocks_dropped;
 };
 void replica_get_stats(const struct replica *r, struct replica_stats *out);
@@ -72,9 +74,19 @@ bool replica_is_idle(const struct replica *r); /* all that it has accepted is du
 /* The durable record of a file, as requests are judged by it; mem_free() its exceptions. False: none. */
 bool replica_get_file(const struct replica *r, file_id_t file, struct store_file *out);
 
-/* Starts a full scrub pass; progress in the stats. */
+/* Starts a full scrub pass, after the present one if there is one; progress in the stats. From LEVEL_SCRUBS on
+ * passes also begin by themselves, as often as the session says. */
 void replica_scrub(struct replica *r);
+void replica_scrub_stop(struct replica *r); /* the next pass begins a period later, at the start */
 bool replica_scrubbing(const struct replica *r);
+void replica_scrub_report(const struct replica *r, struct report_scrub *out);
+/* The scrub's record, which the owner keeps across restarts. After each tick it asks for a new one (NULL: there
+ * is none; mem_free() it), and tells how writing that has ended before it asks again. */
+#define REPLICA_SCRUB_RECORD_MAX (64u << 10)
+uint8_t *replica_scrub_record(struct replica *r, size_t *len);
+void replica_scrub_recorded(struct replica *r, bool written);
+/* Before the first tick. ERR_CORRUPT; -ENOENT: it is of another disk. Nothing has changed then. */
+MUST_CHECK int replica_scrub_resume(struct replica *r, const uint8_t *record, size_t len);
 
 #define REPLICA_BAD_MAX 1024
 struct replica_bad {              /* a page that failed its checksum and was not repaired yet */

@@ -306,6 +306,22 @@ uint64_t store_damaged(const struct store *s);
  * pages; -ENOENT: end reached, cursor wraps. */
 void store_scrub_next(struct store *s, void (*done)(void *ctx, int rc, file_id_t file,
                       uint64_t block, uint32_t bad_page), void *ctx);
+/* The same for one page alone, which is retained up to `keep`, or live if that is 0. Only before the first
+ * store_scrub_next(). */
+void store_scrub_page(struct store *s, file_id_t file, uint64_t block, uint32_t page, uint64_t keep,
+                      void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page),
+                      void *ctx);
+/* All before this block is verified, scattered pages too. At the end of a pass only the counts are left. */
+struct store_scrub_place {
+	file_id_t file;
+	uint64_t block;
+	uint64_t blocks, pages; /* before it */
+};
+struct store_scrub_place store_scrub_place(const struct store *s);
+/* Drops the present pass; the next step begins there. All zero: at the start. Not during a step. */
+void store_scrub_seek(struct store *s, struct store_scrub_place place);
+/* The scattered pages that wait are read next, however few they are, so that the place advances. */
+void store_scrub_catch_up(struct store *s);
 struct store_range store_scrub_bad(const struct store *s); /* of that page */
 /* From done() on: a next call before this time would take too much of the disk from others. */
 nsec_t store_scrub_due(const struct store *s);

@@ -84,6 +84,7 @@ static void note_return(struct monitor *m, struct member *s, const struct server
 
 	trouble(m, e, began, m->now, true);
 	s->part[e->slot].restarts += restarted;
+	s->part[e->slot].new_disk |= f->disk && s->shown.figures.disk && f->disk != s->shown.figures.disk;
 	s->part[e->slot].anew |= restarted && !successor && !r->details.stopped_well;
 }
 

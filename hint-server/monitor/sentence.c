@@ -207,9 +207,11 @@ static void say_silence(struct words *w, member_test *test, uint64_t but, unsign
 	}
 MEMBER_TEST(was_silent, p->silent)
 MEMBER_TEST(only_silent, p->silent && !p->restarts)
-MEMBER_TEST(only_restarted, p->restarts == 1 && !p->silent)
-MEMBER_TEST(restarted_often, p->restarts > 1 && !p->silent)
-MEMBER_TEST(restarted_late, p->restarts && p->silent)
+MEMBER_TEST(only_restarted, p->restarts == 1 && !p->silent && !p->new_disk)
+MEMBER_TEST(restarted_often, p->restarts > 1 && !p->silent && !p->new_disk)
+MEMBER_TEST(restarted_late, p->restarts && p->silent && !p->new_disk)
+MEMBER_TEST(replaced, p->new_disk && !p->silent)
+MEMBER_TEST(replaced_late, p->new_disk && p->silent)
 MEMBER_TEST(still_away, p->away)
 MEMBER_TEST(fenced, p->fenced && !p->silent)
 MEMBER_TEST(expired, p->expired && !p->silent && !p->restarts && !p->fenced)
@@ -284,11 +286,21 @@ static bool outages_explain_breaks(const struct words *w)
 	return others < 2;
 }
 
+static void say_returned(struct words *w, member_test *test, const char *one, const char *several)
+{
+	const unsigned late = say_servers(w, test, 0, one, several);
+
+	if (!late)
+		return;
+	say(w, late == 1 ? "It " : "They ");
+	say_silence(w, test, 0, late);
+	say(w, ". ");
+}
+
 static void say_cause(struct words *w)
 {
 	const uint64_t own = w->m->own_site == NO_SITE ? 0 : (uint64_t)1 << w->m->own_site;
 	const uint64_t silent = w->e->cut_off ? ~own : whole_sites(w, was_silent);
-	unsigned late;
 
 	if (w->e->hints_down)
 		say(w, "%s hint servers were down. ", w->e->all_hints_down ? "All" : "Most");
@@ -301,11 +313,9 @@ static void say_cause(struct words *w)
 		say_machines_of(w, silent);
 	}
 	say_servers(w, only_silent, silent, "did not answer", NULL);
-	if ((late = say_servers(w, restarted_late, 0, "restarted", NULL))) {
-		say(w, late == 1 ? "It " : "They ");
-		say_silence(w, restarted_late, 0, late);
-		say(w, ". ");
-	}
+	say_returned(w, replaced_late, "got a new disk", "got new disks");
+	say_servers(w, replaced, 0, "got a new disk", "got new disks");
+	say_returned(w, restarted_late, "restarted", NULL);
 	say_servers(w, only_restarted, 0, "restarted", NULL);
 	say_servers(w, restarted_often, 0, "restarted several times", NULL);
 	if (w->len == 0 || !(silent || w->e->hints_down || outages_explain_breaks(w)))

@@ -30,6 +30,7 @@ struct part {
 	bool broke, stalled;   /* one of its connections, or of its requests */
 	bool dialled;          /* another server's connection to it broke */
 	unsigned restarts;
+	bool new_disk;         /* one of them was on another disk */
 	int64_t silent_ms;     /* its longest silence */
 	int64_t disk_ms;       /* its disk did not answer for so long */
 };

@@ -234,6 +234,15 @@
 	  "{server} cannot write its file of incidents", \
 	  "check its disk") \
 	/* --- data --- */ \
+	X(SCRUB_OVERDUE, "scrub-overdue", WARNING, NOTHING, \
+	  "{server}{more} has had no complete scrub for {detail}", \
+	  "run distcloud scrub, and let it end") \
+	X(SCRUB_STALLED, "scrub-stalled", WARNING, NOTHING, \
+	  "the scrub of {server}{more} has not advanced for {detail}", \
+	  "see in its log whether it keeps restarting or lacks memory, and check its disk") \
+	X(SCRUB_UNSAVED, "scrub-unsaved", WARNING, NOTHING, \
+	  "{server}{more} cannot record its scrubs, so a restart would forget them", \
+	  "see its log; free space in its file system, or check its disk") \
 	X(PAGES_LOST, "pages-lost", CRITICAL, DATA, \
 	  "{name} has pages that are bad on every replica, the first at byte {n}", \
 	  "replace the file from a backup, delete it, or overwrite all 4096 bytes of each such " \

@@ -377,6 +377,7 @@ TESTS = [
     *script("faults/identity.py", full("identity", 30)),
     *script("faults/rescue_local.py", full("rescue_local", 30, words="b82d76bf", megabytes=600, release="b82d76bf")),
     *script("faults/rot.py", quick("rot", 60, "P7", megabytes=1300)),
+    *script("faults/scrubs.py", quick("scrubs", 15, "P7", megabytes=600)),
     *script("faults/new_disk.py", full("new_disk", 30)),
     *script("faults/other_catalog.py", full("other_catalog", 15)),
     *script("faults/accept_loss.py", full("accept_loss", 40)),

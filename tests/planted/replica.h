@@ -19,6 +19,10 @@ enum replica_bug {
 	REPLICA_BUG_KEEPS_GRANTS,    /* P8: space of writes that never arrive stays promised */
 	REPLICA_BUG_FULL_EARLY,      /* P8: says "full" just before deleted data frees space */
 	REPLICA_BUG_PROJECTS_NEWER,  /* J2: a project's files count as newer than any disk */
+	REPLICA_BUG_SCRUBS_TOGETHER, /* all first passes begin after the same time */
+	REPLICA_BUG_SCRUB_FROM_START, /* a restart takes a pass back to its start */
+	REPLICA_BUG_SCRUB_FORGETS_BAD, /* a restart forgets the bad pages that the pass has found */
+	REPLICA_BUG_SCRUB_WAITS_ANEW, /* a restart begins the period anew */
 	REPLICA_BUG_OLD_LEASES,      /* A19: leases of the catalog before a restore are served */
 	REPLICA_BUG_DELETES_UNNOTED, /* A19: it denies that it has deleted a file */
 	REPLICA_BUG_OLD_MOVES,       /* A19: a move from before a restore outranks later ones */

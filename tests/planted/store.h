@@ -15,6 +15,7 @@ enum store_bug {
 	STORE_BUG_SECTOR_FINAL,    /* P7: a sector that cannot be read stops the server */
 	STORE_BUG_READ_BLIND,      /* P7: what the disk gives is sent with the sum it should have */
 	STORE_BUG_SCRUB_RESTLESS,  /* a scrub does not rest while others use the disk */
+	STORE_BUG_SCRUB_PLACE_AHEAD, /* its place passes scattered pages that it has not read */
 	STORE_BUG_SCRUB_STARVES,   /* a scrub rests until the disk could be idle */
 	STORE_BUG_PLACE_SHARED,    /* S1: a small write keeps the place of the page that it retains */
 	STORE_BUG_NOT_RELOGGED,    /* S1: a page that is only in the journal is retained by its place */

@@ -70,7 +70,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/nbd/image.c scenarios/nbd/random.c scenarios/nbd/traps.c
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
 		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
-		scenarios/replicas/rooms.c scenarios/replicas/stalls.c
+		scenarios/replicas/rooms.c scenarios/replicas/scrubs.c scenarios/replicas/stalls.c
 		scenarios/servers/hand_over.c scenarios/servers/health.c scenarios/servers/impostor.c scenarios/servers/registering.c
 		scenarios/servers/reports.c scenarios/servers/restore.c scenarios/servers/servers.c scenarios/servers/sessions.c
 		scenarios/servers/snapshot.c scenarios/servers/timelines.c scenarios/servers/upgrade.c scenarios/servers/votes.c

@@ -1,55 +1,7 @@
-/* Scrub: reads every block and verifies its page checksums, at the pace that the store sets.
- *
- * Bad pages, found here or by a read, are remembered until a holder's install replaces them. This server
- * never repairs by itself, because only a lease holder knows which bytes are right. It tells the access
+/* Bad pages, found by the scrub or by a read, are remembered until a holder's install replaces them. This
+ * server never repairs by itself, because only a lease holder knows which bytes are right. It tells the access
  * servers that come here for data, one after the other, until one of them has repaired the page. */
 #include "core-server/replica/internal.h"
-
-void replica_scrub(struct replica *r)
-{
-	if (r->scrub.on) {
-		r->scrub.again = true; /* the cursor is somewhere: a full pass needs another round */
-		return;
-	}
-	r->scrub.on = true;
-	r->scrub.again = false;
-	r->scrub.due = r->env->now(r->env);
-}
-
-bool replica_scrubbing(const struct replica *r)
-{
-	return r->scrub.on;
-}
-
-static void on_scrubbed(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page)
-{
-	struct replica *r = ctx;
-
-	r->scrub.reading = false;
-	r->scrub.due = store_scrub_due(r->store);
-	switch (rc) {
-	case -EINPROGRESS:
-		break;
-	case 0:
-		r->stats.scrubbed++;
-		break;
-	case ERR_CORRUPT:
-		r->stats.scrubbed++;
-		scrub_note_bad(r, file, block, bad_page, store_scrub_bad(r->store));
-		break;
-	case -EAGAIN:
-		r->scrub.due = r->env->now(r->env) + SCRUB_SHORT;
-		break;
-	case -ENOENT: /* the end */
-		r->scrub.on = r->scrub.again;
-		r->scrub.again = false;
-		break;
-	default:
-		r->scrub.on = false;
-		(void)replica_disk_status(r, rc);
-		break;
-	}
-}
 
 void scrub_note_asker(struct replica *r, server_id_t peer)
 {
@@ -78,12 +30,12 @@ void scrub_drop_asker(struct replica *r, server_id_t peer)
 	r->scrub.n_askers = kept;
 }
 
-static nsec_t tell_tick(struct replica *r, nsec_t now)
+nsec_t scrub_tick(struct replica *r, nsec_t now)
 {
 	struct msg m = {.type = MSG_TYPE_bad_page};
 	struct origin to = {0};
 
-	if (r->scrub.n_bad == 0 || r->scrub.n_askers == 0)
+	if (r->scrub.n_bad == 0 || r->scrub.n_askers == 0 || r->disk_failed)
 		return NSEC_NEVER;
 	if (now < r->scrub.tell_due)
 		return r->scrub.tell_due;
@@ -106,24 +58,6 @@ static nsec_t tell_tick(struct replica *r, nsec_t now)
 			replica_reply(r, to, &m);
 	}
 	return r->scrub.tell_due;
-}
-
-static nsec_t read_tick(struct replica *r, nsec_t now)
-{
-	if (!r->scrub.on || r->scrub.reading || r->disk_failed)
-		return NSEC_NEVER;
-	if (now < r->scrub.due)
-		return r->scrub.due;
-	r->scrub.reading = true;
-	store_scrub_next(r->store, on_scrubbed, r);
-	return NSEC_NEVER;
-}
-
-nsec_t scrub_tick(struct replica *r, nsec_t now)
-{
-	nsec_t due = read_tick(r, now);
-
-	return r->disk_failed ? NSEC_NEVER : MIN(due, tell_tick(r, now));
 }
 
 void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page, struct store_range range)

@@ -23,7 +23,10 @@ struct scrub {
 	struct store *store;
 	file_id_t file;            /* cursor: the last block looked at */
 	uint64_t block;
-	bool started;              /* `block` is valid */
+	bool started;              /* otherwise `block` is the first to look at */
+	struct store_scrub_place at;     /* of the cursor */
+	struct store_scrub_place oldest; /* of the first block that has strays */
+	uint64_t stored;           /* pages of the block at the cursor */
 	bool busy;
 	bool unfinished;           /* `block` goes on at `page` */
 	uint32_t page, pages;      /* ... and has so many */
@@ -31,6 +34,7 @@ struct scrub {
 	struct strays strays;
 	uint32_t runs;             /* of the next step among them */
 	bool walked;               /* only they are left of this pass */
+	bool catching_up;          /* they are read before there are many */
 	bool suspected;            /* `read` is of one of them: */
 	struct stray suspect;
 	int rc;                    /* of a step that needs no disk */
@@ -125,7 +129,7 @@ static void on_scrub_read(struct store_read *r)
 		return;
 	}
 	sc->suspected = r->result == -EAGAIN;
-	if (r->result == ERR_CORRUPT && (!r->keep || r->at.damaged))
+	if (r->result == ERR_CORRUPT && sc->strays.n > 0 && (!r->keep || r->at.damaged))
 		strays_skip(&sc->strays, &sc->suspect.key, r->at.damaged);
 	step_ends(sc, r->result ? r->result : -EINPROGRESS);
 }
@@ -205,8 +209,12 @@ static bool scrub_advance(struct scrub *sc)
 {
 	struct store *s = sc->store;
 	struct store_block at;
-	uint64_t from = sc->started ? sc->block + 1 : 0;
+	uint64_t from = sc->block + sc->started;
 
+	if (!sc->file)
+		sc->at = (struct store_scrub_place){0};
+	sc->at.blocks += sc->started;
+	sc->at.pages += sc->started ? sc->stored : 0;
 	if (!sc->file || (sc->started && sc->block == BLOCK_ATTR)) {
 		sc->file = store_next_file(s, sc->file);
 		from = 0;
@@ -214,6 +222,9 @@ static bool scrub_advance(struct scrub *sc)
 	while (sc->file) {
 		if (store_next_block(s, sc->file, from, &sc->block, &at)) {
 			sc->started = true;
+			sc->at.file = sc->file;
+			sc->at.block = sc->block;
+			sc->stored = (uint64_t)at.pages + at.retained;
 			sc->page = 0;
 			sc->table = (struct table_id){0};
 			return true;
@@ -221,6 +232,7 @@ static bool scrub_advance(struct scrub *sc)
 		sc->file = store_next_file(s, sc->file);
 		from = 0;
 	}
+	sc->at.file = sc->at.block = 0;
 	return false;
 }
 
@@ -230,6 +242,8 @@ static void block_step(struct scrub *sc)
 	struct blk *b = index_blk(s, sc->file, sc->block);
 	const struct scrub_step step = disk_is_shared(s, sc->began) ? step_shared : step_alone;
 
+	if (sc->strays.n == 0)
+		sc->oldest = sc->at;
 	if (!sc->unfinished && b->retained)
 		retained_verify(s, b);
 	sc->pages = b->shift ? blk_pages(b) : 0;
@@ -244,22 +258,33 @@ static void block_step(struct scrub *sc)
 
 static void pass_ends(struct scrub *sc)
 {
-	sc->file = 0;
+	sc->file = sc->block = 0;
 	sc->started = sc->walked = false;
 	sc->read = (struct store_read){0};
 	step_ends_later(sc, -ENOENT);
+}
+
+static struct scrub *scrub_of(struct store *s)
+{
+	if (!s->reads.scrub) {
+		s->reads.scrub = mem_new(sizeof(struct scrub));
+		*s->reads.scrub =
+			(struct scrub){.store = s, .strays.done = on_strays_read, .runs = step_shared.runs};
+	}
+	return s->reads.scrub;
+}
+
+static bool strays_are_due(const struct scrub *sc)
+{
+	return strays_full(&sc->strays) || (sc->catching_up && sc->strays.n > 0);
 }
 
 void store_scrub_next(struct store *s,
                       void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page),
                       void *ctx)
 {
-	struct scrub *sc = s->reads.scrub;
+	struct scrub *sc = scrub_of(s);
 
-	if (!sc) {
-		sc = s->reads.scrub = mem_new(sizeof(*sc));
-		*sc = (struct scrub){.store = s, .strays.done = on_strays_read, .runs = step_shared.runs};
-	}
 	CHECK(!sc->busy);
 	sc->busy = true;
 	sc->done = done;
@@ -269,14 +294,54 @@ void store_scrub_next(struct store *s,
 		step_ends_later(sc, s->failed);
 	} else if (sc->suspected || strays_suspect(&sc->strays, &sc->suspect)) {
 		read_suspect(sc);
-	} else if (!strays_full(&sc->strays) && !sc->walked && (sc->unfinished || scrub_advance(sc))) {
+	} else if (!strays_are_due(sc) && !sc->walked && (sc->unfinished || scrub_advance(sc))) {
+		sc->catching_up = false;
 		block_step(sc);
 	} else if (sc->strays.n > 0) {
-		sc->walked |= !strays_full(&sc->strays);
+		sc->walked |= !strays_are_due(sc);
 		read_strays(sc);
 	} else {
 		pass_ends(sc);
 	}
+}
+
+void store_scrub_page(struct store *s, file_id_t file, uint64_t block, uint32_t page, uint64_t keep,
+                      void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page),
+                      void *ctx)
+{
+	struct scrub *sc = scrub_of(s);
+
+	CHECK(sc->strays.n == 0);
+	sc->suspect =
+		(struct stray){.key = {.file = file, .block = block}, .keep = keep, .page = (uint16_t)page};
+	sc->suspected = true;
+	store_scrub_next(s, done, ctx);
+}
+
+struct store_scrub_place store_scrub_place(const struct store *s)
+{
+	const struct scrub *sc = s->reads.scrub;
+
+	if (!sc)
+		return (struct store_scrub_place){0};
+	return sc->strays.n > 0 ? sc->oldest : sc->at;
+}
+
+void store_scrub_seek(struct store *s, struct store_scrub_place place)
+{
+	struct scrub *sc = scrub_of(s);
+
+	CHECK(!sc->busy);
+	strays_free(&sc->strays);
+	sc->at = place;
+	sc->file = place.file;
+	sc->block = place.block;
+	sc->started = sc->unfinished = sc->walked = sc->suspected = false;
+}
+
+void store_scrub_catch_up(struct store *s)
+{
+	scrub_of(s)->catching_up = true;
 }
 
 struct store_range store_scrub_bad(const struct store *s)

@@ -37,3 +37,6 @@ void health_judge_drills(struct hint *h, struct cluster_status *status);
 /* --- health_pages.c, health_stalls.c --- */
 void health_judge_stalls(struct hint *h, struct cluster_status *status);
 void health_judge_pages(struct hint *h, struct cluster_status *status);
+
+/* --- health_scrubs.c --- */
+void health_judge_scrubs(struct hint *h, struct cluster_status *status);

@@ -71,10 +71,9 @@ def reports(cluster):
 
 def scrub(cluster):
     """A whole pass over every core server; the number of bad pages found by it."""
-    before = sum(r["bad_pages_found"] for r in reports(cluster))
     cluster.distcloud("scrub")
     wait_for("the scrub to end", lambda: not any(r["running"] for r in reports(cluster)), 180, 0.2)
-    return sum(r["bad_pages_found"] for r in reports(cluster)) - before
+    return sum(r["bad_pages_found"] for r in reports(cluster))
 
 
 def test(cluster):

@@ -45,7 +45,7 @@ static uint64_t env_wall(struct env *env)
 {
 	const struct node *n = container_of(env, struct node, env);
 
-	return 1700000000ull * NSEC_SEC + (uint64_t)n->c->w.now;
+	return 1700000000ull * NSEC_SEC + (uint64_t)(n->c->w.now + n->wall_ahead);
 }
 
 static int env_send(struct env *env, const struct msg *m)
@@ -197,6 +197,7 @@ void node_fini(struct node *n)
 	machine_free(n);
 	mem_free(n->held);
 	notes_free(&n->notes);
+	free(n->scrub_record);
 	free(n->image);
 	if (n->disk) {
 		sim_disk_free(n->disk);

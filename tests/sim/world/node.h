@@ -55,6 +55,7 @@ struct node {
 	unsigned helds;
 	nsec_t clock_true, clock_local; /* the clock runs on from here ... */
 	int clock_rate_ppm;        /* ... so much faster than true time */
+	nsec_t wall_ahead;         /* of its wall clock; may be negative */
 	struct random random;
 	nsec_t tick_at;            /* when its tick is due; NSEC_NEVER */
 	uint64_t tick_seq;
@@ -87,6 +88,8 @@ struct node {
 	struct catalog_seen seen;  /* core: its file catalog.seen, */
 	struct catalog_seen seen_image; /* ... and that in the image */
 	struct notes notes;        /* core: of the catalog; they are durable at once */
+	uint8_t *scrub_record;     /* core: its file; durable at once */
+	size_t scrub_record_bytes;
 	struct inventory inventory;
 	uint64_t map_seen;
 	void *image;               /* of the kv, beside sim_disk_snapshot() */

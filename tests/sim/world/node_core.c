@@ -1,5 +1,6 @@
 #include "core-server/replica/replica.h"
 #include "core-server/store/store.h"
+#include "common/base/mem.h"
 #include "common/session/session.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/sim_disk.h"
@@ -100,6 +101,10 @@ static void on_open(void *ctx, int rc)
 	n->session = session_new(&n->env, &session, &ops, n);
 	n->replica = replica_new(&n->env, n->store, &config);
 	replica_set_catalog(n->replica, n->session);
+	/* The record outlasts a wiped disk here, so the replica has to see that it is another disk's. */
+	if (n->scrub_record &&
+	    replica_scrub_resume(n->replica, n->scrub_record, n->scrub_record_bytes) == ERR_CORRUPT)
+		world_fail(&n->c->w, "core server %u cannot read the record of its scrub", n->id);
 	n->inventory = (struct inventory){.store = n->store, .replica = n->replica, .session = n->session,
 	                                  .notes = &n->notes};
 }
@@ -152,6 +157,22 @@ void core_peer(struct node *n, server_id_t peer, bool up)
 	replica_peer_down(n->replica, peer);
 }
 
+static void keep_scrub_record(struct node *n)
+{
+	const bool room = n->full_until != NSEC_NEVER;
+	size_t len;
+	uint8_t *record = replica_scrub_record(n->replica, &len);
+
+	if (!record)
+		return;
+	replica_scrub_recorded(n->replica, room);
+	mem_free(room ? n->scrub_record : record);
+	if (room) {
+		n->scrub_record = record;
+		n->scrub_record_bytes = len;
+	}
+}
+
 nsec_t core_tick(struct node *n, nsec_t now)
 {
 	nsec_t due = store_tick(n->store, now), t;
@@ -167,6 +188,7 @@ nsec_t core_tick(struct node *n, nsec_t now)
 	}
 	replica_set_session(n->replica, session_valid_until(n->session), n->complete_from);
 	t = replica_tick(n->replica, now);
+	keep_scrub_record(n);
 	return MIN(due, t);
 }
 

@@ -19,6 +19,10 @@ static void fill_server(void *ctx, struct server_report *r)
 		if (c->net.pair[n->index][peer->index].up)
 			r->link[r->links++] = (struct report_link){
 			    .peer = peer->id, .rtt_ns = 2 * (uint64_t)c->net.latency[n->site][peer->site]};
+	if (n->replica && n->env.levels.cluster >= LEVEL_SCRUBS) {
+		r->figures.disk = store_disk_id(n->store);
+		replica_scrub_report(n->replica, &r->figures.scrub);
+	}
 	if (n->volume)
 		vol_report(n->volume, r);
 	if (n->monitor)

@@ -310,6 +310,52 @@ Test(store_scrub, finds_each_bad_retained_page)
 	cr_assert(bad > 40 && scrub.bad == bad, "%u of %u", scrub.bad, bad);
 }
 
+/* A pass that is dropped once it has walked over two blocks, and goes on from its place. Returns how many of
+ * the bad pages it misses. */
+static int missed_across_a_break(bool catches_up)
+{
+	struct store_scrub_place place;
+	unsigned bad;
+
+	fill(&(struct sim_disk_faults){0});
+	age();
+	bad = spoil_behind(BLOCKS * BLOCK_PAGES);
+	for (scrub.on = true; scrub.good < 2;)
+		pass_time();
+	if (catches_up) {
+		store_scrub_catch_up(rig.store);
+		while (scrub.good < 3)
+			pass_time();
+	}
+	for (scrub.on = false; scrub.reading;)
+		pass_time();
+	place = store_scrub_place(rig.store);
+	cr_assert(!catches_up || (place.blocks == 2 && scrub.bad > 0));
+	store_scrub_seek(rig.store, place);
+	for (scrub.on = true; scrub.on;)
+		pass_time();
+	place = store_scrub_place(rig.store);
+	cr_assert_eq(place.blocks, BLOCKS);
+	cr_assert_eq(place.pages, BLOCKS * BLOCK_PAGES + store_retained_pages(rig.store));
+	return (int)bad - (int)scrub.bad;
+}
+
+Test(store_scrub, its_place_stays_before_scattered_pages_that_wait)
+{
+	cr_assert_eq(missed_across_a_break(false), 0);
+}
+
+Test(store_scrub, its_place_advances_when_it_catches_up)
+{
+	cr_assert_eq(missed_across_a_break(true), 0);
+}
+
+Test(store_scrub, a_planted_place_behind_them_is_noticed, PLANTS)
+{
+	plant_only(STORE_BUG_SCRUB_PLACE_AHEAD);
+	cr_assert_gt(missed_across_a_break(false), 0);
+}
+
 /* A repair compares all of them. */
 Test(store_scrub, finds_one_bad_live_page_of_a_fragmented_block)
 {
