@@ -55,6 +55,8 @@ def install(cluster, tree):
     for module in UNUSED if IS_REAL else ():
         write(f"{perl}/{module.replace('::', '/')}.pm", f"package PVE::{module};\n1;\n")
     os.symlink("/bin/true", f"{tree}/usr/sbin/udevadm")     # the real layer waits for udev whenever a device has changed
+    for name in "qm", "pct":
+        shutil.copy(f"{HERE}/qm.pl", f"{tree}/usr/sbin/{name}")
     os.symlink(f"{cluster.bindir}/distcloud", f"{tree}/usr/sbin/distcloud")
     os.makedirs(f"{tree}/etc/pve")
     os.makedirs(f"{tree}/etc/distcloud")
@@ -89,13 +91,15 @@ class Node:
         self.in_task = self.ends_task = False
         for kind in "qemu-server", "lxc":
             os.makedirs(f"{self.etc}/nodes/{name}/{kind}", exist_ok=True)
+        enter = ["unshare", "--mount", "--uts", "sh", "-c", ENTER]
         self.process = subprocess.Popen(
-            ["unshare", "--mount", "--uts", "sh", "-c", ENTER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            cluster.network.command(site, enter) if hasattr(cluster, "network") else enter,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
             preexec_fn=die_with_parent,
             env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "NAME": name, "MOUNT": self.mount, "DATASTORE": self.datastore,
                  "OTHERS": " ".join(place for place, _ in mounts() if place != self.mount), "TREE": self.tree,
                  "PVE": self.etc, "CONFIG": f"{cluster.root}/etc-{name}", "DAEMON": f"{HERE}/daemon.pl"})
-        self.within = ["nsenter", "--target", str(self.process.pid), "--mount", "--uts"]
+        self.within = ["nsenter", "--target", str(self.process.pid), "--mount", "--uts", "--net"]
         self.ask("volume_has_feature", "copy", "/")     # it has started
 
     def set_quorate(self, quorate, name=None):

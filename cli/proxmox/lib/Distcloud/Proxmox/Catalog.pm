@@ -3,7 +3,7 @@ package Distcloud::Proxmox::Catalog;
 # What the catalog last knew of files. Unlike a stat, asking recovers no file, fences no writer and waits for no home.
 # Nothing that changes or copies a disk may rely on these sizes.
 #
-# An entry has mode, size, used and ctime. If the catalog could be asked, it also has:
+# An entry has mode, size, used and ctime. If the catalog could be asked, it also has ino, is_damaged, and:
 #
 #   is_open   a writer has the file open
 #   is_old    its writer does not answer or is gone, so even a lookup of the file can do harm
@@ -20,7 +20,7 @@ use Distcloud::Proxmox::System qw(names_in trusted);
 
 # From common/wire/ioctls.h and last_known.h.
 my $IOCTL_LAST_KNOWN = 0xfff8_dc44;
-my ($OPEN, $OLD, $WAITS) = (2, 4, 16);
+my ($OPEN, $OLD, $WAITS, $DAMAGED) = (2, 4, 16, 128);
 my $RECORDS_AT = 1328;
 
 my $NOTE = 'user.distcloud.image';
@@ -41,10 +41,10 @@ sub _ask ($directory, $name, $depth) {
         }
         ($cursor, my $refusal, $more, my $bytes) = unpack('a32 x4 L L L', trusted($call));
         return if $refusal;
-        my @fields = unpack('(x8 Q< Q< x8 Q< L< x8 L< x4 S</a S</x S</a)*', substr(trusted($call), $RECORDS_AT, $bytes));
-        while (my ($size, $used, $ctime_ns, $mode, $flags, $below, $note) = splice(@fields, 0, 7)) {
+        my @fields = unpack('(Q< Q< Q< x8 Q< L< x8 L< x4 S</a S</x S</a)*', substr(trusted($call), $RECORDS_AT, $bytes));
+        while (my ($ino, $size, $used, $ctime_ns, $mode, $flags, $below, $note) = splice(@fields, 0, 8)) {
             $entries{$below} = { mode => $mode, size => $size, used => $used, ctime => int($ctime_ns / 1e9), note => $note };
-            $entries{$below}->@{qw(is_open is_old waits)} = map { $flags & $_ } $OPEN, $OLD, $WAITS;
+            $entries{$below}->@{qw(ino is_open is_old waits is_damaged)} = ($ino, map { $flags & $_ } $OPEN, $OLD, $WAITS, $DAMAGED);
         }
     }
     return \%entries;
@@ -64,6 +64,11 @@ sub entries ($directory) {
         $entries{$name} = ($known && !S_ISLNK($known->{$name}{mode}) ? $known->{$name} : _stat("$directory/$name")) // next;
     }
     return \%entries;
+}
+
+# The entries down to that depth, by their paths below the directory, and never by a stat. Undef if the catalog cannot be asked.
+sub known ($directory, $depth) {
+    return scalar(_ask($directory, '', $depth));
 }
 
 # One file's entry. It is empty if the catalog has none, or cannot be asked.

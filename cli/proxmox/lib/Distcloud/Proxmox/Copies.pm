@@ -13,6 +13,7 @@ use v5.36;
 use Digest::SHA qw(sha256_hex);
 use File::Path qw(make_path);
 use File::Spec;
+use List::Util qw(all);
 
 use PVE::Cluster;
 use PVE::INotify;
@@ -47,6 +48,19 @@ sub _decode ($path) {
 # Returns undef if there is no such record.
 sub load ($storage, $name) {
     return _decode(directory($storage) . "/$name");
+}
+
+sub _is_table ($table, $is_good) {
+    return ref($table) eq 'HASH' && all { $is_good->($_) } values %$table;
+}
+
+# The copy of a guest's configuration, or undef.
+sub guest ($storage, $vmid) {
+    my $copy = load($storage, "$vmid.json") // return;
+    die "$storage/guests/$vmid.json is damaged: remove it\n"
+        if ref($copy) ne 'HASH' || ($copy->{type} // '') !~ /\A(?:qemu-server|lxc)\z/ || !defined($copy->{config})
+        || !_is_table($copy->{storages}, sub ($places) { ref($places) eq 'HASH' && $places->{path} && $places->{images} });
+    return $copy;
 }
 
 sub save ($storage, $name, $content) {
@@ -91,15 +105,15 @@ sub _relative ($storages, $from) {
 }
 
 # Copies the configurations of this node's guests that have disks in the storage. $storages has {path, images} of
-# all storages of our type.
-sub refresh ($storeid, $storages) {
+# all storages of our type. $only: the number of the one guest to copy.
+sub refresh ($storeid, $storages, $only = undef) {
     return if !PVE::Cluster::check_cfs_quorum(1);    # another node may have the guests by now
     my ($storage, $images) = $storages->{$storeid}->@{qw(path images)};
     my $node = trusted(PVE::INotify::nodename());
     claim($storage);
     for my $type (qw(qemu-server lxc)) {
         for my $vmid (map { /\A(\d+)[.]conf\z/a } names_in("/etc/pve/nodes/$node/$type")) {
-            next if !Distcloud::Proxmox::Disks::names("$images/$vmid");
+            next if $vmid ne ($only // $vmid) || !Distcloud::Proxmox::Disks::names("$images/$vmid");
             my $config = read_file("/etc/pve/nodes/$node/$type/$vmid.conf") // next;
             my $text = json()->encode({
                 type => $type,
@@ -112,6 +126,7 @@ sub refresh ($storeid, $storages) {
             Distcloud::Proxmox::Guard::progress();
         }
     }
+    return if $only;
     # The last disk may have gone while its guest's copy was written.
     forget($storage, $_) for grep { !-e "$images/$_" && $!{ENOENT} } guests($storage);
     return;

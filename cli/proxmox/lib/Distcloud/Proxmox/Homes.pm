@@ -29,9 +29,16 @@ sub refuse_if_lost ($path) {
 }
 
 # The same, unless the disk's group has a time after which a writer causes the takeover. Then this is that writer.
-sub take_over_if_lost ($path) {
+# With $patience it waits only for a time that will come within so many seconds.
+sub take_over_if_lost ($path, $patience = undef) {
     return if !_waits($path);
-    my $seconds = distcloud_report('durability', 'show', $path)->{groups}[0]{takeover_s} or die _why($path) . "\n";
+    my $group = distcloud_report('durability', 'show', $path)->{groups}[0];
+    my $seconds = $group->{takeover_s} or die _why($path) . "\n";
+    for my $log (grep { $patience && $_->{state} eq 'waits' } $group->{files}->@*) {
+        die _why($path) . "\n" if $log->{cause} ne 'silent';
+        my $rest = int($seconds - $log->{silent_ms} / 1000);
+        die _why($path) . ", or repeat this command in $rest s\n" if $rest > $patience;
+    }
     warn(_why($path) . ". This task does that when the home has been silent for $seconds s\n");
     return Distcloud::Proxmox::Disks::touch($path, 1);
 }

@@ -9,7 +9,7 @@ package Distcloud::Proxmox::Move;
 #      site, such as an unlink, since these name the directory by its inode.
 #   5. Fence again, since the guest may have been started meanwhile. If it was, or has changed, undo everything.
 #      Otherwise take the disks from hosts that are away.
-#   6. Write the configuration.
+#   6. Give the new directory the schedules of the old ones, and write the configuration.
 #
 # Until then the record has all that any cluster needs to cancel the move.
 
@@ -29,6 +29,8 @@ use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::Listing;
+use Distcloud::Proxmox::Schedules;
+use Distcloud::Proxmox::Settings;
 use Distcloud::Proxmox::System qw(json mount_of names_in read_file sync_directory trusted);
 
 my $DISK_KEY = join('|', qw(rootfs vmstate), map { "$_\\d+" } qw(efidisk ide mp sata scsi tpmstate unused virtio));
@@ -49,29 +51,41 @@ sub _is_on_datastore ($self, $path) {
     return $mount && $mount->{path} eq $self->{mount};
 }
 
-sub _check_directory ($directory, $vmid) {
+sub _check_directory ($self, $directory) {
     my %disks = map { $_ => 1 } Distcloud::Proxmox::Disks::names($directory);
     for my $name (names_in($directory)) {
         my $path = "$directory/$name";
         die "the rollback of $path was interrupted: repeat it first, with distcloud snapshot rollback\n"
             if $name =~ /[.]rollback\z/;
         next if !$disks{$name};
-        Distcloud::Proxmox::Homes::take_over_if_lost($path);
+        Distcloud::Proxmox::Homes::take_over_if_lost($path, $self->{patience});
         die "$path is no image file, so it cannot be moved\n" if -l $path || !-f _;
         die "$path has a backing file: move that disk to a raw image first\n"
             if Distcloud::Proxmox::Disks::backing_file($path);
     }
     return if !any { /\Abase-/ } keys %disks;
-    return Distcloud::Proxmox::Listing::check_unused_now(dirname($directory), $vmid);
+    return Distcloud::Proxmox::Listing::check_unused_now(dirname($directory), $self->{vmid});
+}
+
+# The images/ of the source cluster's storages on this datastore, by storage.
+sub image_directories ($self, $copy) {
+    my %all = map { $_ => _join($self->{source}, $copy->{storages}{$_}{images}) } keys $copy->{storages}->%*;
+    return { %all{ grep { $self->_is_on_datastore($all{$_}) } keys %all } };
+}
+
+# The directories of these storages. A record of a move names them, too.
+sub storage_directories ($self, $copy) {
+    my @paths = sort grep { $self->_is_on_datastore($_) } map { _join($self->{source}, $_->{path}) } values $copy->{storages}->%*;
+    return @paths;
 }
 
 # Path by volume id, of all that the guest has in the source cluster's storages on this datastore.
 sub _disks ($self, $copy) {
+    my $images = $self->image_directories($copy);
     my %paths;
-    for my $storeid (keys $copy->{storages}->%*) {
-        my $directory = _join($self->{source}, $copy->{storages}{$storeid}{images}) . "/$self->{vmid}";
-        next if !$self->_is_on_datastore($directory);
-        _check_directory($directory, $self->{vmid});
+    for my $storeid (keys %$images) {
+        my $directory = "$images->{$storeid}/$self->{vmid}";
+        $self->_check_directory($directory);
         $paths{"$storeid:$self->{vmid}/$_"} = "$directory/$_" for Distcloud::Proxmox::Disks::names($directory);
     }
     return \%paths;
@@ -102,7 +116,7 @@ sub _volume ($self, $plan, $key, $volume, $is_cdrom) {
     $name //= "vm-$plan->{vmid}-cloudinit.raw" if $volume =~ /vm-\d+-cloudinit/;    # made anew at each start
     return "$self->{storeid}:$plan->{vmid}/$name" if $name;
     if ($is_cdrom) {
-        return $volume if $volume =~ /\A(?:none|cdrom)\z/ || ($volume =~ m{:iso/} && _exists_here($volume));
+        return $volume if $volume =~ /\A(?:none|cdrom)\z/ || ($volume =~ m{:iso/} && !$plan->{is_forecast} && _exists_here($volume));
         push($plan->{notes}->@*, "$key is empty now: this cluster has no $volume");
         return 'none';
     }
@@ -127,10 +141,34 @@ sub _line ($self, $plan, $line) {
     return "$key: " . join(',', @parts);
 }
 
-sub _plan ($self, $copy, $disks, $number) {
+# The new {config}, and what else _line() has found. This touches no disk.
+sub _translate ($self, $copy, $disks, $number, $is_forecast) {
     my $plan = { vmid => $number, names => $self->_names($disks, $number), notes => [], missing => [] };
-    $plan->{storages} = $copy->{storages};
-    my $config = join('', map { "$_\n" } map { $self->_line($plan, $_) } split(/\n/, $copy->{config}));
+    $plan->@{qw(storages is_forecast)} = ($copy->{storages}, $is_forecast);
+    $plan->{config} = join('', map { "$_\n" } map { $self->_line($plan, $_) } split(/\n/, $copy->{config}));
+    return $plan;
+}
+
+# What not even --force overcomes.
+sub _refusals ($self, $copy) {
+    my ($vmid, $source) = $copy->{config} =~ /\A\Q$RESERVED\E (\d+) of (.*)/;
+    return "guest $self->{vmid} has not arrived in $self->{source}: it is guest $vmid of $source. Repeat or cancel that move"
+        if $vmid;
+    my $content = $copy->{type} eq 'lxc' ? 'rootdir' : 'images';
+    return $self->{content}{$content} ? () : "storage '$self->{storeid}' lacks the content type $content";
+}
+
+# For a guest with these disks: why its move would be refused, its configuration here, and the disks that it would miss.
+sub foresee ($self, $copy, $disks) {
+    my $plan = $self->_translate($copy, $disks, $self->{vmid}, 1);
+    return ([$self->_refusals($copy)], $plan->{config}, [uniq($plan->{missing}->@*)]);
+}
+
+sub _plan ($self, $copy, $disks, $number) {
+    my $plan = $self->_translate($copy, $disks, $number, 0);
+    my $config = $self->{is_wary} ? Distcloud::Proxmox::Settings::without_onboot($plan->{config}) : $plan->{config};
+    push($plan->{notes}->@*, 'onboot is off now: turn it on when you have checked the configuration')
+        if $config ne $plan->{config};
     my @renames;
     for my $volid (sort keys %$disks) {
         my $name = $plan->{names}{$volid};
@@ -149,6 +187,8 @@ sub _plan ($self, $copy, $disks, $number) {
         vmid => $number,
         type => $copy->{type},
         copy => $copy,
+        storages => $copy->{storages},
+        had_onboot => Distcloud::Proxmox::Settings::summary($plan->{config})->{onboot},
         config => $config,
         renames => \@renames,
         leaves_disks => $plan->{leaves_disks},
@@ -192,6 +232,13 @@ sub _occupant ($move) {
     return read_file(_config_path($guest->{type} eq 'lxc' ? 'lxc' : 'qemu-server', trusted($guest->{node}), $move->{vmid}));
 }
 
+# The configuration that a move has brought to this node, or undef if the guest is not here.
+sub arrived_here ($self, $move) {
+    return if $move->{cluster_id} ne Distcloud::Proxmox::Copies::cluster_id();
+    my $text = read_file(_config_path($move->{type}, $self->{node}, $move->{vmid})) // return;
+    return _has_arrived({ %$move, state => 'renamed', config => '' }, $text) ? $text : undef;
+}
+
 # The cluster file system refuses a number that exists on any node.
 sub _create ($path, $text) {
     sysopen(my $file, $path, O_WRONLY | O_CREAT | O_EXCL, oct(640)) or die "cannot create $path: $!\n";
@@ -206,14 +253,15 @@ sub _replace ($path, $text) {
     return;
 }
 
-sub _number ($self, $type) {
+# %$given: numbers that other moves are about to take.
+sub free_number ($self, $type, $given = {}, $wish = $self->{vmid}) {
     PVE::Cluster::cfs_update(1);
     my $guests = PVE::Cluster::get_vmlist()->{ids} // {};
     my $reserved = first { $self->_is_placeholder(scalar(read_file(_config_path($type, $self->{node}, $_)))) }
         map { trusted($_) } keys %$guests;
     return $reserved if $reserved;
-    my $is_free = sub ($number) { !$guests->{$number} && !-e "$self->{images}/$number" };
-    my $number = $self->{number} // $self->{vmid};
+    my $is_free = sub ($number) { !$guests->{$number} && !$given->{$number} && !-e "$self->{images}/$number" };
+    my $number = $self->{number} // $wish;
     return $number if $is_free->($number);
     die "the number $number is taken in this cluster\n" if $self->{number};
     $number = 100;
@@ -242,10 +290,13 @@ sub _save ($self, $move) {
 }
 
 # Another cluster may have mounted the datastore elsewhere.
-sub _load ($self) {
+sub last_move ($self) {
     my $move = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.move") // return;
     my $here = sub ($path) { _join($self->{source}, trusted(File::Spec->abs2rel($path, $move->{source}))) };
     my @renames = map { [$here->($_->[0]), $here->($_->[1])] } $move->{renames}->@*;
+    die "$self->{source}/guests/$self->{vmid}.move is damaged: remove it\n"
+        if join("\n", map { $_ // '' } $move->@{qw(type node vmid)}) !~ /\A(?:qemu-server|lxc)\n\w[\w.-]*\n\d+\z/a
+        || any { !$self->_is_on_datastore($_) } map { @$_ } @renames;
     return { %$move, source => $self->{source}, target => $here->($move->{target}), renames => \@renames };
 }
 
@@ -266,19 +317,14 @@ sub _settle ($move) {
 
 # Returns the record of a new move, or $done if that has left nothing to move.
 sub _begin ($self, $done) {
-    my $copy = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
+    my $copy = Distcloud::Proxmox::Copies::guest($self->{source}, $self->{vmid});
     return $done // die "$self->{source} has no copy of guest $self->{vmid}: see distcloud-proxmox guests\n" if !$copy;
-    if (my ($vmid, $source) = $copy->{config} =~ /\A\Q$RESERVED\E (\d+) of (.*)/) {
-        die "guest $self->{vmid} has not arrived in $self->{source}: it is guest $vmid of $source. "
-            . "Repeat or cancel that move\n";
-    }
+    die "$_\n" for $self->_refusals($copy);
     my $disks = $self->_disks($copy);
     # A start of the guest that was left behind makes a new cloud-init drive.
     return $done // die "guest $self->{vmid} has no disk in $self->{source}\n" if !any { !/-cloudinit/ } keys %$disks;
-    my $move = $self->_plan($copy, $disks, $self->_number($copy->{type}));
-    my $content = $move->{type} eq 'lxc' ? 'rootdir' : 'images';
-    die "storage '$self->{storeid}' lacks the content type $content\n" if !$self->{content}{$content};
-    my ($lock) = $move->{config} =~ /^lock:\s*(?!suspended)(\w+)/m;
+    my $move = $self->_plan($copy, $disks, $self->free_number($copy->{type}));
+    my $lock = Distcloud::Proxmox::Settings::locked_by($move->{config});
     if (!$self->{force}) {
         die "guest $self->{vmid} is locked ($lock). If that task will never end, use --force\n" if $lock;
         die 'not all disks are on this datastore: ' . join('; ', $move->{missing}->@*)
@@ -288,6 +334,7 @@ sub _begin ($self, $done) {
     push($move->{notes}->@*, "it is still locked ($lock): unlock it") if $lock;
     Distcloud::Proxmox::Disks::touch($_, 1) for _images(_paths($move, 0));
     Distcloud::Proxmox::Disks::fence(_paths($move, 0));
+    push($move->{notes}->@*, Distcloud::Proxmox::Schedules::note_down($move, uniq(map { dirname($_) } sort values %$disks)));
     $self->_reserve($move);
     $self->_save($move);
     return $move;
@@ -307,6 +354,7 @@ sub _check_plan ($self, $move) {
 sub _undo ($self, $move) {
     Distcloud::Proxmox::Disks::rename_back($move->{renames}->@*);
     _settle($move);
+    warn("guest $self->{vmid}: $_\n") for Distcloud::Proxmox::Schedules::give_back($move);
     Distcloud::Proxmox::Copies::save($self->{source}, "$self->{vmid}.json", $move->{copy})
         if !Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
     Distcloud::Proxmox::Copies::forget($move->{target}, $move->{vmid})
@@ -338,8 +386,7 @@ sub _rename ($self, $move) {
 
 # $config is what the target has. If that is not what was planned, the record keeps the planned one.
 sub _close ($self, $move, $config) {
-    my @storages = map { _join($self->{source}, $_->{path}) } values $move->{copy}{storages}->%*;
-    Distcloud::Proxmox::Copies::forget($_, $self->{vmid}) for grep { $self->_is_on_datastore($_) } @storages;
+    Distcloud::Proxmox::Copies::forget($_, $self->{vmid}) for $self->storage_directories($move->{copy});
     return $self->_save({ %$move, state => 'done', $config eq $move->{config} ? (config => undef, copy => undef) : () });
 }
 
@@ -347,6 +394,7 @@ sub _finish ($self, $move) {
     my $config = _occupant($move) // '';
     if (!_has_arrived($move, $config)) {
         $self->_reserve($move);
+        push($move->{notes}->@*, Distcloud::Proxmox::Schedules::give_to_target($move));
         my ($path, $rules) = ("/etc/pve/firewall/$move->{vmid}.fw", $move->{copy}{firewall});
         make_path(dirname($path));
         defined($rules) ? _replace($path, $rules) : unlink($path);
@@ -354,11 +402,11 @@ sub _finish ($self, $move) {
         push($move->{notes}->@*, map { "$_ has been deleted meanwhile" } grep { !-e } _paths($move, 1));
     }
     # At no moment is the datastore without a copy.
-    Distcloud::Proxmox::Copies::refresh($move->{storage}, PVE::Storage::Custom::DistcloudPlugin->storages());
+    Distcloud::Proxmox::Copies::refresh($move->{storage}, PVE::Storage::Custom::DistcloudPlugin->storages(), $move->{vmid});
     return $self->_close($move, $config);
 }
 
-sub _check_target ($self) {
+sub check_target ($self) {
     my $config = PVE::Storage::config();
     my $scfg = $config->{ids}{ $self->{storeid} };
     die "this cluster has no distcloud storage '$self->{storeid}'\n" if !$scfg || $scfg->{type} ne 'distcloud';
@@ -369,7 +417,7 @@ sub _check_target ($self) {
     die "storage '$self->{storeid}' is not on the datastore at $self->{mount}\n" if !$self->_is_on_datastore($scfg->{path});
     die "$self->{source} is a storage of this cluster: migrate the guest instead\n"
         if $self->{owner} eq Distcloud::Proxmox::Copies::cluster_id();
-    return;
+    return $self;
 }
 
 # Held until the handle is dropped.
@@ -380,7 +428,8 @@ sub _lock ($self) {
     return $lock;
 }
 
-# %arguments: source (a storage's directory) and vmid. run() also needs storeid, and takes number and force.
+# %arguments: source (a storage's directory) and vmid. run() also needs storeid and check_target(), and takes
+# number, force, patience (of Homes.pm), and is_wary: a guest with claims on the node (Settings.pm) loses its onboot.
 sub new ($class, %arguments) {
     my $self = bless({ %arguments, node => trusted(PVE::INotify::nodename()) }, $class);
     $self->{mount} = (mount_of($self->{source}) // die "$self->{source} is not on a mounted datastore\n")->{path};
@@ -390,11 +439,31 @@ sub new ($class, %arguments) {
     return $self;
 }
 
+sub source ($self) {
+    return $self->{source};
+}
+
+sub owner ($self) {
+    return $self->{owner};
+}
+
+sub target ($self) {
+    return $self->{target};
+}
+
+sub has_same_owner ($self, $storage) {
+    return (Distcloud::Proxmox::Copies::load($storage, 'cluster') // return 0)->{id} eq $self->{owner};
+}
+
+# The move of another guest of the same cluster, to the same target.
+sub of ($self, $source, $vmid, %arguments) {
+    return bless({ %$self, source => $source, vmid => $vmid, %arguments }, ref($self));
+}
+
 # Returns the record of the move.
 sub run ($self) {
-    $self->_check_target();
     my $lock = $self->_lock();
-    my $move = $self->_load();
+    my $move = $self->last_move();
     $move = $self->_begin($move) if !$move || $move->{state} eq 'done';
     my $is_done = $move->{state} eq 'done';
     if ($move->{cluster_id} ne Distcloud::Proxmox::Copies::cluster_id()) {
@@ -410,7 +479,7 @@ sub run ($self) {
 # Gives the disks of an unfinished move back, in any cluster. Returns the record that the move had.
 sub cancel ($self) {
     my $lock = $self->_lock();
-    my $move = $self->_load() // die "guest $self->{vmid} of $self->{source} is not being moved\n";
+    my $move = $self->last_move() // die "guest $self->{vmid} of $self->{source} is not being moved\n";
     my $copy = Distcloud::Proxmox::Copies::load($move->{target}, "$move->{vmid}.json");
     my $has_arrived = $copy && _has_arrived($move, $copy->{config});
     $self->_close($move, $copy->{config}) if $has_arrived;

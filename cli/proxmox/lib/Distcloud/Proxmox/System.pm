@@ -1,6 +1,6 @@
 package Distcloud::Proxmox::System;
 
-# The node's mounts, whole files, and the commands distcloud and qemu-img. A function that fails dies with a line for the user.
+# The node's mounts, whole files, and other programs. A function that fails dies with a line for the user.
 
 use v5.36;
 
@@ -12,8 +12,8 @@ use IO::Handle;
 use JSON::PP;
 use POSIX ();
 
-our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in qemu_img read_file space sync_directory
-    sync_file trusted write_file);
+our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in qemu_img read_file run_program space
+    sync_directory sync_file trusted write_file);
 
 sub json () {
     return JSON::PP->new->canonical->pretty->latin1;    # bytes stay as they are
@@ -98,45 +98,61 @@ sub mount_of ($path) {
     return $at->{$path} && $at->{$path}{ours} ? $at->{$path} : undef;
 }
 
-# Runs a program without a shell, and returns its answer in JSON, if it has one. Dies with what it said if it fails.
+sub _temporary_file () {
+    open(my $file, '+>', undef) or die "cannot make a temporary file: $!\n";
+    return $file;
+}
+
+sub _drain ($file) {
+    seek($file, 0, 0);
+    my $text = do { local $/ = undef; <$file> // '' };
+    close($file);
+    return $text;
+}
+
+# Runs a program without a shell, and returns its output. Dies with what it said if it fails.
 # $worst: the highest exit code that is no failure.
 sub _run ($worst, $program, @arguments) {
     local $ENV{PATH} = '/usr/local/sbin:/usr/sbin:/sbin:/usr/bin:/bin';
     delete local @ENV{qw(IFS CDPATH ENV BASH_ENV)};
-    open(my $errors, '+>', undef) or die "cannot make a temporary file: $!\n";
-    pipe(my $from, my $to) or die "cannot make a pipe: $!\n";
+    my ($output, $errors) = (_temporary_file(), _temporary_file());    # a guest could inherit a pipe, and keep it open
     my $pid = fork() // die "cannot run $program: $!\n";
     if (!$pid) {
-        POSIX::dup2(fileno($to), 1);
+        POSIX::dup2(fileno($output), 1);
         POSIX::dup2(fileno($errors), 2);
         POSIX::dup2(POSIX::open('/dev/null'), 0);
         my $why = eval { exec({$program} $program, @arguments) or "$!" } // $@;
         syswrite($errors, "cannot run $program: $why");
         POSIX::_exit(127);
     }
-    close($to);
-    my $answer = do { local $/ = undef; <$from> };
     waitpid($pid, 0);
     my $status = $?;
-    seek($errors, 0, 0);
-    my $said = do { local $/ = undef; <$errors> // '' };
+    my ($answer, $said) = map { _drain($_) } $output, $errors;
     $said = join(' ', split(' ', $said =~ s/\A.*?^(?=\Q$program\E: )//msr));    # without the text that asks for consent
-    close($errors);
     die(($said || "$program @arguments: ended with wait status $status") . "\n") if $status & 0xff || $status >> 8 > $worst;
-    return length($answer) ? JSON::PP->new->decode(trusted($answer)) : {};
+    return trusted($answer);
+}
+
+sub _answer (@call) {
+    my $answer = _run(@call);
+    return length($answer) ? JSON::PP->new->decode($answer) : {};
+}
+
+sub run_program ($program, @arguments) {
+    return _run(0, $program, @arguments);
 }
 
 sub distcloud (@arguments) {
-    return _run(0, 'distcloud', '--json', @arguments);
+    return _answer(0, 'distcloud', '--json', @arguments);
 }
 
 # For a command that ends with 1 if what it shows is not healthy.
 sub distcloud_report (@arguments) {
-    return _run(1, 'distcloud', '--json', @arguments);
+    return _answer(1, 'distcloud', '--json', @arguments);
 }
 
 sub qemu_img (@arguments) {
-    return _run(0, 'qemu-img', @arguments);
+    return _answer(0, 'qemu-img', @arguments);
 }
 
 1;
