@@ -16,6 +16,7 @@
 	ROW(snapshot_diff, TASK_SNAPSHOTS) \
 	ROW(snapshot_export, TASK_SNAPSHOTS) \
 	ROW(snapshot_schedule, TASK_SNAPSHOTS) \
+	ROW(snapshot_schedules, TASK_SNAPSHOTS) \
 	ROW(snapshot_unschedule, TASK_SNAPSHOTS) \
 	ROW(snapshot_run, TASK_SNAPSHOTS) \
 	ROW(clone, TASK_SNAPSHOTS) \

@@ -52,6 +52,7 @@ enum vol_trait {
 	X(ORIGIN,      "origin",      ROUTE_NAMES,  0) \
 	X(CHANGES,     "changes",     ROUTE_FILE,   TRAIT_READS_DATA) \
 	X(FENCE,       "fence",       ROUTE_NAMES,  0) \
+	X(SCHEDULES, "schedules", ROUTE_NAMES, 0) \
 	X(SYNC, "sync", ROUTE_SYNC, 0) \
 	X(LAST_KNOWN, "last-known", ROUTE_NAMES, 0)
 

@@ -254,7 +254,7 @@ static enum ctl_exit run_clone(struct ctl *c, const char *source UNUSED)
 
 static const char create_help[] =
 	"usage: distcloud snapshot create PATH NAME\n"
-	"       distcloud snapshot create --every hour|day --keep NUMBER PATH\n\n"
+	"       distcloud snapshot create --every hour|day|week --keep NUMBER PATH\n\n"
 	"Takes a snapshot of a file, or of all files of a directory at one instant, while they are in use.\n"
 	"That of DIRECTORY/FILE is the read-only file DIRECTORY/.snapshots/NAME/FILE. PATH is on a FUSE\n"
 	"mount, and the files are yours. When the command returns, the snapshot is as durable as a flush.\n\n"

@@ -126,7 +126,8 @@ static void print_list(const struct place *p, const json_t *list)
 	else
 		printf("%s has no snapshots\n", shown(p->given, NULL));
 	json_array_foreach(json_object_get(list, "schedules"), i, one)
-		printf("%sschedule: %s every %s, keeps %" PRIu64 ": %s%s%s\n", i ? "" : "\n",
+		printf("%sschedule: %s%s every %s, keeps %" PRIu64 ": %s%s%s\n", i ? "" : "\n",
+		       json_is_true(json_object_get(one, "each")) ? "each guest in " : "",
 		       cell_shown(one, "path"), ctl_text(one, "every"), ctl_number(one, "keep"),
 		       ctl_text(one, "state"), *ctl_text(one, "why") ? ": " : "", ctl_text(one, "why"));
 	json_array_foreach(json_object_get(list, "rolling_back"), i, one)

@@ -170,6 +170,16 @@ MUST_CHECK int work_copy(struct copying *job);
 PRINTF(1, 2) void work_if_interrupted(const char *fmt, ...);
 void work_is_over(void);
 
+/* --- apart_sys.c --- */
+
+struct apart {
+	unsigned jobs, seconds;                  /* a job is killed after so long */
+	json_t *(*run)(void *ctx, unsigned job); /* in a child process; returns an array or an object */
+	void *ctx;
+};
+/* Runs several at a time. Returns an array of their results, with null for one that has died or was killed. */
+json_t *apart_on_each(const struct apart *a);
+
 /* --- create.c, delete.c --- */
 
 bool snapshot_is_possible(const struct place *p); /* it has files, and the cluster has the level */
@@ -191,7 +201,7 @@ enum export_hold export_hold(const struct place *p, const struct member *m);
 void export_add_orphans(const struct place *p, const struct taken *t, json_t *orphans);
 void export_print_orphans(const struct place *p, const json_t *orphans);
 
-/* --- schedule.c --- */
+/* --- of schedules; schedule.h has the rest --- */
 
 extern const struct command_option option_every, option_keep;
 const char *schedule_check(const struct ctl *c); /* of these two */

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/listings/last_known.h"
+#include "common/listings/schedule_pages.h"
 #include "common/wire/snapshot.h"
 
 #include <linux/ioctl.h>
@@ -84,11 +85,21 @@ struct ioctl_last_known {
 	uint8_t records[KNOWN_RECORDS_BYTES];
 };
 
+/* On a directory: a page of the schedules in and below it (schedule_pages.h). Only root may give a `from`.
+ * ENOTTY or REFUSED_LEVEL: the upgrade from 0.3.0 is not finished. */
+struct ioctl_schedules {
+	uint64_t from;           /* 1 at first; 0: only the time */
+	uint32_t skip, local;    /* local 1: those that are not the cluster's */
+	uint32_t refusal, bytes; /* out */
+	uint8_t page[SCHEDULE_PAGE_BYTES];
+};
+
 #define IOCTL_SNAPSHOT _IOWR(0xDC, 0x40, struct ioctl_snapshot)
 #define IOCTL_ORIGIN _IOR(0xDC, 0x41, struct ioctl_origin)
 #define IOCTL_CHANGES _IOWR(0xDC, 0x42, struct ioctl_changes)
 #define IOCTL_FENCE _IOR(0xDC, 0x43, struct ioctl_fence)
 #define IOCTL_LAST_KNOWN _IOWR(0xDC, 0x44, struct ioctl_last_known)
+#define IOCTL_SCHEDULES _IOWR(0xDC, 0x45, struct ioctl_schedules)
 
 static_assert(sizeof(struct ioctl_snapshot) == 8480 && sizeof(struct ioctl_changes) == 12328, "a format");
-static_assert(sizeof(struct ioctl_last_known) == 16376, "a format");
+static_assert(sizeof(struct ioctl_last_known) == 16376 && sizeof(struct ioctl_schedules) == 15024, "a format");

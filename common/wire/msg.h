@@ -131,7 +131,8 @@
 	M(q_stale, 91, MSG_INO) /* -> r_bytes: stale runs (stale.h) */ \
 	M(q_inodes, 92, MSG_INOS) /* -> r_bytes: per inode that may be cached u16 length, r_inode body */ \
 	M(q_move, 93, MSG_MOVES_GET) /* what the asker should move next: -> r_bytes, Q_MOVE_BYTES each */ \
-	M(q_last_known, 94, MSG_Q_LAST_KNOWN, 28) /* -> r_bytes: last_known.h */
+	M(q_last_known, 94, MSG_Q_LAST_KNOWN, 28) /* -> r_bytes: last_known.h */ \
+	M(q_schedules, 186, MSG_Q_SCHEDULES, 28) /* -> r_bytes: schedule_pages.h */
 
 /* Changes of the catalog, which are logged. M: other servers request them. L: the leader alone makes them. */
 #define MSG_CHANGES(M, L) \

@@ -167,5 +167,8 @@
 /* `path` below `dir`, and `depth` levels of entries. cookie: KNOWN_CURSOR_BYTES, zeros at first. name: of an
  * extended attribute, or empty. The reply has the next cookie and then the records; next 1: there are more. */
 #define MSG_Q_LAST_KNOWN(X) OP_FIELDS(X) X(u64, dir) X(span, path) X(u8, depth) X(span, cookie) X(span, name)
+/* Those below `dir`, from that inode on, without its first `skip`. from 0: only the time. local 1: those that
+ * are not the cluster's. */
+#define MSG_Q_SCHEDULES(X) OP_FIELDS(X) X(u64, dir) X(u64, from) X(u32, skip) X(u8, local)
 #define MSG_WRITER_CHECK(X) X(u64, id) X(span, inos)
 #define MSG_WRITER_ANSWER(X) X(u64, id) X(span, files) /* WRITER_FILE_BYTES each */

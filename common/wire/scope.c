@@ -85,6 +85,7 @@ static bool sources_are_own(project_t p, struct span files)
 	S(q_listxattr, OWN(ino)) S(q_getlk, OWN(ino)) S(q_repair, OWN(ino)) S(q_statfs, OWN(ino)) \
 	S(q_stale, OWN(ino)) S(q_move, NO_FILE) S(q_share, ITS_PROJECT) S(q_exports, NO_FILE) \
 	S(q_durability, OWN(ino)) S(q_base, OWN(ino)) S(q_last_known, OWN(dir)) \
+	S(q_schedules, OWN(dir)) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, OWN(dir)) S(op_link, OWN(ino) && OWN(dir)) S(op_unlink, OWN(dir)) \
 	S(op_rename, OWN(dir) && OWN(new_dir)) S(op_setattr, OWN(ino)) S(op_setxattr, OWN(ino)) \

@@ -48,7 +48,7 @@ enum {
 	S(q_readlink, ACCESS) S(q_getxattr, ACCESS) S(q_listxattr, ACCESS) S(q_getlk, ACCESS) \
 	S(q_repair, ACCESS) S(q_statfs, ACCESS) S(q_stale, ACCESS) S(q_move, ACCESS) \
 	S(q_share, ACCESS) S(q_exports, ACCESS) S(q_durability, ACCESS) S(q_base, ACCESS) \
-	S(q_last_known, ACCESS) \
+	S(q_last_known, ACCESS) S(q_schedules, ACCESS) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, ACCESS) S(op_link, ACCESS) S(op_unlink, ACCESS) S(op_rename, ACCESS) \
 	S(op_setattr, ACCESS) S(op_setxattr, ACCESS) S(op_lease, ACCESS) S(op_release, ACCESS) \

@@ -365,6 +365,12 @@ static void load_xattrs(struct checker *k)
 		s->xattr_names += (uint32_t)(key.len - 9 + 1);
 		s->xattr_values += (uint32_t)v.len;
 	}
+	for (key = letter('C'); scan(k, &key, &v); advance(&key)) {
+		const struct seen *s = find(k, number(&key, 0));
+
+		EXPECT(k, s && s->xattr_names, "the cluster's schedules of inode %" PRIu64 ", which has none",
+		       number(&key, 0));
+	}
 	for (key = letter('E'); scan(k, &key, &v); advance(&key)) {
 		const struct seen *s = find(k, number(&key, 0));
 

@@ -362,6 +362,24 @@
 	  "the schedule of {name}{more} has stopped: it is due every {other}, and has not run for {n} h", \
 	  "start the machine with its timer, or set it again on another one; to end it, run distcloud " \
 	  "snapshot unschedule PATH") \
+	X(SCHEDULE_UNATTENDED, "schedule-unattended", WARNING, NOTHING, \
+	  "no machine has run the schedule of {name}{more} for {n} h", \
+	  "on a machine that has the directory in its mount, run systemctl start distcloud-schedules.timer, " \
+	  "and see the journal of its service; without systemd, let cron call distcloud snapshot run") \
+	X(SCHEDULE_CLOCK, "schedule-clock", WARNING, NOTHING, \
+	  "a clock is or was wrong for the schedule of {name}{more}: {detail}", \
+	  "set the clocks right; then rename or delete the snapshots that are dated in the future") \
+	X(SCHEDULE_INCOMPLETE, "schedule-incomplete", WARNING, NOTHING, \
+	  "the schedule of {name}{more} leaves something out: {detail}", \
+	  "move each disk into its guest's directory, or give its own directory a schedule; what is no disk " \
+	  "can go elsewhere, or get a name that begins with a dot") \
+	X(SCHEDULE_HOLDING, "schedule-holding", WARNING, NOTHING, \
+	  "the schedule of {name}{more} keeps a snapshot of a disk that is gone: {detail}", \
+	  "free its space with distcloud snapshot delete PATH NAME, or rename the snapshot to keep it") \
+	X(SCHEDULES_LOCAL, "schedules-local", NOTICE, NOTHING, \
+	  "the schedule of {name}{more} ends with the machine that has its timer", \
+	  "hand it over to the cluster: repeat distcloud snapshot schedule PATH as root, with the --every " \
+	  "and --keep that distcloud snapshot schedules shows") \
 	/* --- drills --- */ \
 	X(DRILL_RUNNING, "drill-running", NOTICE, NOTHING, \
 	  "a drill is running, from {name} ({detail})", \

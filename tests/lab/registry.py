@@ -414,6 +414,10 @@ TESTS = [
             full("snapshots_space", 40, words="space loss", megabytes=900),
             full("snapshots_partition", 25, words="partition", needs="nft", megabytes=300),
             full("snapshots_faults", 50, words="faults", megabytes=700)),
+    *script("snapshots/schedules.py",
+            quick("schedules", 15, "P13", megabytes=300),
+            full("schedules_clocks", 45, words="clocks", megabytes=300),
+            full("schedules_owners", 45, words="together silent owners", megabytes=300)),
     *script("snapshots/exports.py", quick("exports", 10, "P13", megabytes=400), needs="qemu-img"),
     *script("snapshots/snapshots_lost.py", full("snapshots_lost", 40, megabytes=600)),
 

@@ -15,6 +15,7 @@ struct ioctl_call {
 		struct ioctl_snapshot snapshot;
 		struct ioctl_changes changes;
 		struct ioctl_last_known known;
+		struct ioctl_schedules schedules;
 	};
 };
 
@@ -176,6 +177,29 @@ static void last_known(fuse_req_t fuse, fuse_ino_t dir, const void *in)
 	call_post(c, reply_last_known);
 }
 
+static void reply_schedules(struct call *c)
+{
+	struct ioctl_schedules *out = &ioctl_of(c)->schedules;
+
+	out->refusal = (uint32_t)c->req.out_len;
+	out->bytes = c->req.out.len;
+	if (out->bytes > 0)
+		memcpy(out->page, slice_data(c->req.out), out->bytes);
+	reply(c, out, offsetof(struct ioctl_schedules, page) + out->bytes);
+}
+
+static void schedules(fuse_req_t fuse, fuse_ino_t dir, const void *in)
+{
+	struct call *c = ioctl_new(fuse, VOL_SCHEDULES, dir);
+	struct ioctl_schedules *arg = &ioctl_of(c)->schedules;
+
+	memcpy(arg, in, offsetof(struct ioctl_schedules, page));
+	c->req.off = arg->from;
+	c->req.len = arg->skip;
+	c->req.valid = arg->local;
+	call_post(c, reply_schedules);
+}
+
 void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, struct fuse_file_info *fi,
               unsigned flags, const void *in, size_t in_len, size_t out_len)
 {
@@ -188,6 +212,8 @@ void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, s
 		snapshot(fuse, ino, in);
 	else if (whole && dir && cmd == IOCTL_LAST_KNOWN)
 		last_known(fuse, ino, in);
+	else if (whole && dir && cmd == IOCTL_SCHEDULES)
+		schedules(fuse, ino, in);
 	else if (whole && !dir && cmd == IOCTL_CHANGES)
 		changes(fuse, ino, fh_handle(fi->fh), in);
 	else if (whole && !dir && cmd == IOCTL_FENCE)

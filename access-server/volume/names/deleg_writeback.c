@@ -404,6 +404,7 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 		return deleg_in_catalog(v, m->q_base.ino);
 	case REQUEST_op_pinned:
 		return deleg_in_catalog(v, m->op_pinned.ino);
+	case REQUEST_q_schedules:
 	case REQUEST_q_last_known:
 	case REQUEST_op_snapshot:
 	case REQUEST_op_fence:

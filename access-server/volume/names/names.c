@@ -335,6 +335,7 @@ static void (*const submits[])(struct volume *v, struct vol_req *req) = {
         [VOL_SNAPSHOT] = names_snapshot,
         [VOL_ORIGIN] = names_origin,
         [VOL_FENCE] = names_fence,
+        [VOL_SCHEDULES] = names_schedules,
         [VOL_LAST_KNOWN] = names_last_known,
 };
 

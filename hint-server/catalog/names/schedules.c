@@ -7,42 +7,67 @@
 
 #include <stdio.h>
 
-#define PREFIX_BYTES (sizeof(SCHEDULE_XATTR) - 1)
+#define EACH "each-"
+#define HIDDEN_LOOKED_AT 100
 #define KEY_HEAD 9 /* letter and inode */
 
-static const struct span of_schedule = {(const uint8_t *)SCHEDULE_XATTR, PREFIX_BYTES};
+static const struct span of_schedule = {(const uint8_t *)SCHEDULE_XATTR, sizeof(SCHEDULE_XATTR) - 1};
+static const struct span of_cluster_schedule = {(const uint8_t *)SCHEDULE_CLUSTER_XATTR,
+                                                sizeof(SCHEDULE_CLUSTER_XATTR) - 1};
 static const struct span of_rollback = {(const uint8_t *)ROLLBACK_XATTR, sizeof(ROLLBACK_XATTR) - 1};
 
 const char *schedule_period_word(enum schedule_period period)
 {
-	return period == SCHEDULE_HOUR ? "hour" : "day";
+	static const char *const words[SCHEDULE_PERIODS] = {"hour", "day", "week"};
+
+	return words[period];
 }
 
 unsigned schedule_period_seconds(enum schedule_period period)
 {
-	return period == SCHEDULE_HOUR ? 3600 : 24 * 3600;
+	static const unsigned hours[SCHEDULE_PERIODS] = {1, 24, 7 * 24};
+
+	return hours[period] * 3600;
 }
 
 const char *schedule_state_word(enum schedule_state state)
 {
-	static const char *const words[] = {"ok", "skipped", "failed", "stopped"};
+	static const char *const words[SCHEDULE_STATES] = {"ok",    "skipped",    "failed", "stopped",
+	                                                   "clock", "incomplete", "holding"};
 
 	return words[state];
 }
 
 enum schedule_state schedule_state_at(const struct schedule *s, uint64_t now_s)
 {
-	const bool late = now_s - MIN(now_s, s->turn_s) > schedule_period_seconds(s->period) + SCHEDULE_LATE_S;
+	const unsigned every_s = s->of_cluster ? SCHEDULE_TURN_S : schedule_period_seconds(s->period);
 
-	return late ? SCHEDULE_STOPPED : s->state;
+	if (s->turn_s > now_s + SCHEDULE_AHEAD_S)
+		return SCHEDULE_CLOCK;
+	return now_s - MIN(now_s, s->turn_s) > every_s + SCHEDULE_LATE_S ? SCHEDULE_STOPPED : s->state;
+}
+
+const char *schedule_why_at(const struct schedule *s, uint64_t now_s)
+{
+	return s->turn_s > now_s + SCHEDULE_AHEAD_S ? "its last turn is dated in the future" : s->why;
 }
 
 /* --- the attribute --- */
 
+static bool name_behind(const char *prefix, const struct schedule *s, char out[NAME_BYTES_MAX + 1])
+{
+	return snprintf(out, NAME_BYTES_MAX + 1, "%s%s%s%s%s", prefix, s->each ? EACH : "",
+	                schedule_period_word(s->period), s->file[0] ? "/" : "", s->file) <= NAME_BYTES_MAX;
+}
+
 bool schedule_name(const struct schedule *s, char out[NAME_BYTES_MAX + 1])
 {
-	return snprintf(out, NAME_BYTES_MAX + 1, SCHEDULE_XATTR "%s%s%s", schedule_period_word(s->period),
-	                s->file[0] ? "/" : "", s->file) <= NAME_BYTES_MAX;
+	return name_behind(s->of_cluster ? SCHEDULE_CLUSTER_XATTR : SCHEDULE_XATTR, s, out);
+}
+
+bool schedule_turn_name(const struct schedule *s, char out[NAME_BYTES_MAX + 1])
+{
+	return name_behind(SCHEDULE_TURN_XATTR, s, out);
 }
 
 size_t schedule_value(const struct schedule *s, char out[SCHEDULE_VALUE_BYTES])
@@ -56,18 +81,26 @@ static bool has_prefix(struct span name, struct span prefix)
 	return name.len >= prefix.len && memcmp(name.p, prefix.p, prefix.len) == 0;
 }
 
+/* It tries every name that a schedule can have. */
 static bool parse_name(struct span name, struct schedule *out)
 {
 	char text[NAME_BYTES_MAX + 1] = "", again[NAME_BYTES_MAX + 1];
 	const char *slash;
 
-	if (name.len > NAME_BYTES_MAX || !has_prefix(name, of_schedule))
+	out->of_cluster = has_prefix(name, of_cluster_schedule);
+	if (name.len > NAME_BYTES_MAX || (!out->of_cluster && !has_prefix(name, of_schedule)))
 		return false;
 	memcpy(text, name.p, name.len);
 	slash = strchr(text, '/');
 	snprintf(out->file, sizeof(out->file), "%s", slash ? slash + 1 : "");
-	out->period = text[PREFIX_BYTES] == 'h' ? SCHEDULE_HOUR : SCHEDULE_DAY;
-	return !strchr(out->file, '/') && schedule_name(out, again) && strcmp(text, again) == 0;
+	out->each = out->of_cluster && !slash &&
+	            strncmp(text + of_cluster_schedule.len, EACH, strlen(EACH)) == 0;
+	if (strchr(out->file, '/') || strcmp(out->file, ".") == 0 || strcmp(out->file, "..") == 0)
+		return false;
+	for (out->period = 0; out->period < SCHEDULE_PERIODS; out->period++)
+		if (schedule_name(out, again) && strcmp(text, again) == 0)
+			return true;
+	return false;
 }
 
 /* A number of at most 20 digits, and the space behind it. */
@@ -83,19 +116,37 @@ static bool take_number(struct span *s, uint64_t *out)
 	return true;
 }
 
+/* Changes nothing unless the value is well formed, and of that directory. */
+static bool parse_value(struct span value, struct schedule *s)
+{
+	uint64_t dir, keep, turn_s, state;
+
+	if (!take_number(&value, &dir) || !take_number(&value, &keep) || !take_number(&value, &turn_s) ||
+	    !take_number(&value, &state) || dir != s->dir || keep == 0 || keep > UINT16_MAX ||
+	    state == SCHEDULE_STOPPED || state >= (s->of_cluster ? SCHEDULE_STATES : SCHEDULE_STOPPED))
+		return false;
+	s->keep = (unsigned)keep;
+	s->turn_s = turn_s;
+	s->state = (enum schedule_state)state;
+	text_escape_bytes(s->why, sizeof(s->why), value.p, value.len);
+	return true;
+}
+
 bool schedule_parse(uint64_t dir, struct span name, struct span value, struct schedule *out)
 {
-	uint64_t keep, state;
-
-	*out = (struct schedule){0};
-	if (!parse_name(name, out) || !take_number(&value, &out->dir) || !take_number(&value, &keep) ||
-	    !take_number(&value, &out->turn_s) || !take_number(&value, &state) || out->dir != dir ||
-	    keep == 0 || keep > UINT16_MAX || state >= SCHEDULE_STOPPED)
+	*out = (struct schedule){.dir = dir};
+	if (!parse_name(name, out) || !parse_value(value, out))
 		return false;
-	out->keep = (unsigned)keep;
-	out->state = (enum schedule_state)state;
-	text_escape_bytes(out->why, sizeof(out->why), value.p, value.len);
+	out->has_run = !out->of_cluster;
 	return true;
+}
+
+void schedule_add_turn(struct schedule *s, struct span value)
+{
+	const unsigned keep = s->keep;
+
+	s->has_run = parse_value(value, s);
+	s->keep = keep;
 }
 
 /* --- the index --- */
@@ -108,14 +159,22 @@ static bool has_any(struct catalog *c, uint64_t ino, struct span kind)
 	return db_seek(c, &any, KEY_HEAD + kind.len, &v);
 }
 
+/* Those of the cluster have their own, so that no number of users' attributes delays or hides them. */
+static char index_of(struct span name)
+{
+	return has_prefix(name, of_cluster_schedule) ? 'C' : 'E';
+}
+
 void schedules_follow(struct catalog *c, uint64_t ino, struct span name)
 {
-	const struct key index = key1('E', ino);
+	const bool of_cluster = has_prefix(name, of_cluster_schedule);
+	const struct key index = key1(index_of(name), ino);
 
-	if ((!has_prefix(name, of_schedule) && !has_prefix(name, of_rollback)) ||
-	    catalog_level(c) < LEVEL_SNAPSHOTS)
+	if ((!of_cluster && !has_prefix(name, of_schedule) && !has_prefix(name, of_rollback)) ||
+	    catalog_level(c) < (of_cluster ? LEVEL_SCHEDULES : LEVEL_SNAPSHOTS))
 		return;
-	if (has_any(c, ino, of_schedule) || has_any(c, ino, of_rollback))
+	if (of_cluster ? has_any(c, ino, of_cluster_schedule)
+	               : has_any(c, ino, of_schedule) || has_any(c, ino, of_rollback))
 		db_mark(c, &index);
 	else
 		db_del(c, &index);
@@ -144,7 +203,7 @@ static bool walk_on(struct catalog *c, struct walk *w)
 		w->dir = project_root(w->project) - 1;
 	}
 	for (; w->most > 0 && !found; w->most -= !found) {
-		if (!db_next(c, 'E', w->dir, &w->dir) || !project_sees(w->project, w->dir))
+		if (!db_next(c, index_of(w->kind), w->dir, &w->dir) || !project_sees(w->project, w->dir))
 			return false;
 		w->key = key_name('x', w->dir, w->kind);
 		found = db_seek(c, &w->key, common, &v);
@@ -157,14 +216,112 @@ static bool walk_on(struct catalog *c, struct walk *w)
 	return true;
 }
 
+static struct span span_of_text(const char *text)
+{
+	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
+}
+
+static struct span name_in(const struct key *k)
+{
+	return (struct span){k->bytes + KEY_HEAD, (uint32_t)(k->len - KEY_HEAD)};
+}
+
+static bool load(struct catalog *c, uint64_t dir, struct span name, struct span value, struct schedule *out)
+{
+	char turn[NAME_BYTES_MAX + 1];
+
+	if (!schedule_parse(dir, name, value, out))
+		return false;
+	if (out->of_cluster && schedule_turn_name(out, turn) &&
+	    catalog_xattr(c, dir, span_of_text(turn), &value))
+		schedule_add_turn(out, value);
+	return true;
+}
+
 void catalog_schedules(struct catalog *c, project_t project, unsigned most,
                        void (*each)(void *ctx, const struct schedule *s), void *ctx)
 {
+	const struct span kinds[] = {of_cluster_schedule, of_schedule};
 	struct schedule s;
 
-	for (struct walk w = {.project = project, .kind = of_schedule, .most = most}; walk_on(c, &w);)
-		if (schedule_parse(w.dir, w.name, w.value, &s))
+	for (unsigned i = 0; i < ARRAY_LEN(kinds); i++)
+		for (struct walk w = {.project = project, .kind = kinds[i], .most = most}; walk_on(c, &w);)
+			if (load(c, w.dir, w.name, w.value, &s))
+				each(ctx, &s);
+}
+
+bool schedule_is_live(struct catalog *c, uint64_t dir)
+{
+	struct catalog_inode i;
+
+	return catalog_inode(c, dir, &i) && i.fields.nlink > 0;
+}
+
+bool catalog_scheduled_next(struct catalog *c, bool of_cluster, uint64_t after, uint64_t *dir)
+{
+	return db_next(c, index_of(of_cluster ? of_cluster_schedule : of_schedule), after, dir);
+}
+
+void catalog_schedules_in(struct catalog *c, uint64_t dir, bool of_cluster,
+                          void (*each)(void *ctx, const struct schedule *s), void *ctx)
+{
+	const struct span kind = of_cluster ? of_cluster_schedule : of_schedule;
+	struct key k = key_name('x', dir, kind);
+	struct schedule s;
+	struct kv_span v;
+
+	for (; db_seek(c, &k, KEY_HEAD + kind.len, &v); k.bytes[k.len++] = 0)
+		if (load(c, dir, name_in(&k), (struct span){v.p, (uint32_t)v.len}, &s))
 			each(ctx, &s);
+}
+
+/* `s` has what the attribute's name is made of, and gets the rest. */
+static bool find(struct catalog *c, struct schedule *s)
+{
+	char name[NAME_BYTES_MAX + 1];
+	struct span value;
+
+	return schedule_name(s, name) && catalog_xattr(c, s->dir, span_of_text(name), &value) &&
+	       load(c, s->dir, span_of_text(name), value, s);
+}
+
+/* Its name does not begin with a dot. Such names are few, and sort together. */
+static bool is_guest(struct catalog *c, uint64_t parent, uint64_t dir)
+{
+	struct key k = key_name('d', parent, span_of_text("."));
+	struct kv_span v;
+	uint64_t ino;
+
+	for (unsigned n = 0; n < HIDDEN_LOOKED_AT && db_seek(c, &k, KEY_HEAD + 1, &v); n++) {
+		if (catalog_lookup(c, parent, name_in(&k), &ino) && ino == dir)
+			return false;
+		k.bytes[k.len++] = 0;
+	}
+	return true;
+}
+
+void catalog_schedules_of(struct catalog *c, uint64_t dir, const char *file,
+                          void (*each)(void *ctx, const struct schedule *s), void *ctx)
+{
+	struct catalog_inode i;
+	const uint64_t parent = dir != FILE_ROOT && catalog_inode(c, dir, &i) ? i.parent : 0;
+
+	for (enum schedule_period period = 0; period < SCHEDULE_PERIODS; period++) {
+		struct schedule s;
+		bool has_own = false;
+
+		for (unsigned kind = 0; kind < 4; kind++) {
+			s = (struct schedule){.dir = dir, .period = period, .of_cluster = kind & 1};
+			snprintf(s.file, sizeof(s.file), "%s", kind & 2 ? file : "");
+			if ((kind & 2 && !*file) || !find(c, &s))
+				continue;
+			has_own |= s.of_cluster && !s.file[0];
+			each(ctx, &s);
+		}
+		s = (struct schedule){.dir = parent, .period = period, .of_cluster = true, .each = true};
+		if (!has_own && parent && find(c, &s) && is_guest(c, parent, dir))
+			each(ctx, &s);
+	}
 }
 
 /* A copy of the directory with all attributes has other inodes. */

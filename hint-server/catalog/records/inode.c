@@ -244,6 +244,8 @@ static void remove_xattrs(struct catalog *c, uint64_t ino)
 		db_del(c, &k);
 	k = key1('E', ino);
 	db_del(c, &k);
+	k = key1('C', ino);
+	db_del(c, &k);
 }
 
 void inode_remove(struct catalog *c, struct inode *i)

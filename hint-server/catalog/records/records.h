@@ -35,6 +35,7 @@
  *   L ino, H group ino  the file's intent log, and the logs of a group (op_log.c)
  *   B ino             the base of a snapshot or clone  p origin epoch a pin (pins.c)
  *   U origin ino      that file uses a pin of it     w ino          its pins are due at the core servers
+ *   C dir, E dir        it has schedules of the cluster; it has others, or a rollback (schedules.c)
  *   F 0, F number       the state of drills, a report (op_drill.c)
  *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c), or that
  *                     is a snapshot or clone of one whose loss was accepted */

@@ -10,11 +10,16 @@
 #define SCHEDULES_NAMED_MAX 20u
 #define SCHEDULE_PATH_BYTES (HEALTH_PATH_BYTES + NAME_BYTES_MAX + 1)
 
+struct cases {
+	unsigned n;
+	struct schedule first;
+};
+
 struct tally {
 	struct hint *h;
 	uint64_t now_s;
-	unsigned n[SCHEDULE_STOPPED + 1], all;
-	struct schedule first[SCHEDULE_STOPPED + 1];
+	unsigned all;
+	struct cases in_state[SCHEDULE_STATES], unattended, local;
 	json_t *named;
 };
 
@@ -27,35 +32,43 @@ static const char *path_of(struct hint *h, uint64_t in, const char *file, char o
 	return out;
 }
 
+static void add_case(struct cases *cases, const struct schedule *s)
+{
+	if (cases->n++ == 0)
+		cases->first = *s;
+}
+
 static void count(void *ctx, const struct schedule *s)
 {
 	struct tally *t = ctx;
 	const enum schedule_state state = schedule_state_at(s, t->now_s);
 	char path[SCHEDULE_PATH_BYTES];
-	struct catalog_inode dir;
 
-	if (state != SCHEDULE_OK && (!catalog_inode(t->h->catalog, s->dir, &dir) || dir.fields.nlink == 0))
+	if (!schedule_is_live(t->h->catalog, s->dir))
 		return;
 	t->all++;
-	if (t->n[state]++ == 0)
-		t->first[state] = *s;
+	add_case(state == SCHEDULE_STOPPED && s->of_cluster ? &t->unattended : &t->in_state[state], s);
+	if (!s->of_cluster)
+		add_case(&t->local, s);
 	if (state == SCHEDULE_OK || json_array_size(t->named) == SCHEDULES_NAMED_MAX)
 		return;
 	path_of(t->h, s->dir, s->file, path);
 	(void)json_array_append_new(t->named, json_pack("{s:o, s:s, s:s, s:o}", "path", admin_path(path),
 	                                                "every", schedule_period_word(s->period), "state",
-	                                                schedule_state_word(state), "why", admin_text(s->why)));
+	                                                schedule_state_word(state), "why",
+	                                                admin_text(schedule_why_at(s, t->now_s))));
 }
 
-static void judge(struct cluster_status *status, const struct tally *t, enum schedule_state state,
+static void judge(struct cluster_status *status, const struct tally *t, const struct cases *cases,
                   enum problem_code code)
 {
-	const struct schedule *s = &t->first[state];
+	const struct schedule *s = &cases->first;
 	char path[SCHEDULE_PATH_BYTES];
 
-	if (t->n[state] > 0)
+	if (cases->n > 0)
 		problem_add(status, &(const struct problem){code, .name = path_of(t->h, s->dir, s->file, path),
-		                                            .more = t->n[state] - 1, .detail = s->why,
+		                                            .more = cases->n - 1,
+		                                            .detail = schedule_why_at(s, t->now_s),
 		                                            .other = schedule_period_word(s->period),
 		                                            .n = (t->now_s - MIN(t->now_s, s->turn_s)) / 3600});
 }
@@ -131,7 +144,7 @@ static uint64_t retained(struct hint *h)
 
 void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project)
 {
-	struct tally t = {.h = h, .now_s = h->env->wall(h->env) / (uint64_t)NSEC_SEC};
+	struct tally t = {.h = h, .now_s = clocks_time_s(h)};
 	json_t *o;
 
 	if (catalog_level(h->catalog) < LEVEL_SNAPSHOTS)
@@ -140,9 +153,15 @@ void health_judge_snapshots(struct hint *h, struct cluster_status *status, proje
 	judge_rollbacks(h, status, project);
 	t.named = json_array();
 	catalog_schedules(h->catalog, project, FILES_COUNTED_MAX, count, &t);
-	judge(status, &t, SCHEDULE_FAILED, PROBLEM_SCHEDULE_FAILED);
-	judge(status, &t, SCHEDULE_SKIPPED, PROBLEM_SCHEDULE_SKIPPED);
-	judge(status, &t, SCHEDULE_STOPPED, PROBLEM_SCHEDULE_STOPPED);
+	judge(status, &t, &t.in_state[SCHEDULE_FAILED], PROBLEM_SCHEDULE_FAILED);
+	judge(status, &t, &t.in_state[SCHEDULE_SKIPPED], PROBLEM_SCHEDULE_SKIPPED);
+	judge(status, &t, &t.in_state[SCHEDULE_STOPPED], PROBLEM_SCHEDULE_STOPPED);
+	judge(status, &t, &t.unattended, PROBLEM_SCHEDULE_UNATTENDED);
+	judge(status, &t, &t.in_state[SCHEDULE_CLOCK], PROBLEM_SCHEDULE_CLOCK);
+	judge(status, &t, &t.in_state[SCHEDULE_INCOMPLETE], PROBLEM_SCHEDULE_INCOMPLETE);
+	judge(status, &t, &t.in_state[SCHEDULE_HOLDING], PROBLEM_SCHEDULE_HOLDING);
+	if (catalog_level(h->catalog) >= LEVEL_SCHEDULES)
+		judge(status, &t, &t.local, PROBLEM_SCHEDULES_LOCAL);
 	o = json_pack("{s:o}", "attention", t.named);
 	admin_put(o, "schedules", t.all);
 	if (!project)

@@ -79,6 +79,10 @@ void base_grant(struct hint *h, struct msg_r_base *reply); /* the leases on its 
 
 bool last_known_run(struct hint *h, struct request *r); /* true when answered */
 
+/* --- schedules.c --- */
+
+void schedules_answer(struct hint *h, struct request *r);
+
 /* --- changes.c --- */
 void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */
 

@@ -425,6 +425,10 @@ bool query_run(struct hint *h, struct request *r)
 		answer_inodes(h, r);
 		return true;
 	}
+	if (r->m.type == MSG_TYPE_q_schedules) {
+		schedules_answer(h, r);
+		return true;
+	}
 	if (r->m.type == MSG_TYPE_q_last_known)
 		return last_known_run(h, r);
 	if (question_waits(h, r))

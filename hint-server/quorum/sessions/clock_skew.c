@@ -1,5 +1,5 @@
 /* Clocks that differ, for `distcloud status`. Files get their times from the access servers' clocks; if
- * one is an hour wrong, times jump back and forth. Nothing is decided by these clocks. */
+ * one is an hour wrong, times jump back and forth. Schedules of snapshots go by their median. */
 #include "common/base/mem.h"
 #include "hint-server/problems/problems.h"
 #include "hint-server/quorum/state.h"
@@ -22,20 +22,30 @@ static int by_time(const void *a, const void *b)
 }
 
 /* Collects and sorts them; mem_free() the result. */
-static struct clock *collect(const struct hint *h, unsigned *n)
+static struct clock *collect(const struct hint *h, bool of_members, unsigned *n)
 {
 	struct clock *all = mem_new((HASH_COUNT(h->leader->sessions.table) + h->node.voters.n) * sizeof(*all));
 	struct sess *s, *tmp;
 
 	*n = 0;
 	HASH_ITER(hh, h->leader->sessions.table, s, tmp)
-		if (s->stats.session && !s->ending && !sess_lapsed(h, s))
+		if (s->stats.session && !s->ending && !sess_lapsed(h, s) && (of_members || !s->project))
 			all[(*n)++] = (struct clock){s->server, s->clock_ahead};
 	FOR_EACH_VOTER(h, v)
 		if (hint_hears(h, v))
 			all[(*n)++] = (struct clock){v->id, v->clock_ahead};
 	qsort(all, *n, sizeof(*all), by_time);
 	return all;
+}
+
+uint64_t clocks_time_s(const struct hint *h)
+{
+	unsigned n;
+	struct clock *all = collect(h, false, &n);
+	const uint64_t wall = h->env->wall(h->env) + (uint64_t)(n ? all[n / 2].ahead : 0);
+
+	mem_free(all);
+	return wall / (uint64_t)NSEC_SEC;
 }
 
 static char *name_clock(char *before, server_id_t server, nsec_t ahead)
@@ -60,7 +70,7 @@ static char *name_clock(char *before, server_id_t server, nsec_t ahead)
 void clocks_warn(const struct hint *h, struct cluster_status *status)
 {
 	unsigned n, wrong = 0;
-	struct clock *all = collect(h, &n);
+	struct clock *all = collect(h, true, &n);
 	char *named = NULL;
 
 	for (unsigned i = 0; i < n; i++) {

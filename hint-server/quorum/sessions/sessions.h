@@ -161,6 +161,7 @@ void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char o
 
 /* --- clock_skew.c --- */
 /* On the leader: adds a warning that names the servers with wrong clocks. */
+uint64_t clocks_time_s(const struct hint *h); /* since 1970, by most clocks but those of projects' members */
 void clocks_warn(const struct hint *h, struct cluster_status *status);
 
 /* --- data_space.c: free space for new data, as heartbeats report it --- */

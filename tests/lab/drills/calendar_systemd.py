@@ -11,7 +11,7 @@ PART, all by default:
   dies       the machine that runs a drill is killed amid its fault, also while the target's service hangs
   real       a real fault appears amid a drill
   nbd        an NBD client outlives a reload and a restart of the installed unit
-  snapshots  the timer of a schedule of snapshots fires, which takes up to 11 minutes
+  snapshots  the timer of a schedule of snapshots fires, which takes up to 12 minutes
   leave      leave and the removal of the package end all timers
 """
 
@@ -34,7 +34,7 @@ PARTS = ("page", "timer", "dies", "real", "nbd", "snapshots", "leave")
 
 
 def timers(host):
-    return host.run("systemctl list-units --plain --no-legend --state=active 'distcloud*.timer' | cut -d' ' -f1; "
+    return host.run("systemctl list-units --plain --no-legend --state=active 'distcloud-drill.timer' 'distcloud-snapshot@*.timer' | cut -d' ' -f1; "
                     "ls /etc/systemd/system/timers.target.wants | grep distcloud || true").split()
 
 
@@ -146,10 +146,11 @@ def nbd(_reader, _first, second, third):
     third.run(f"for n in 0 1 2 3; do head -c 1M /dev/zero | tr '\\0' \"\\\\$n\"; done | cmp - {IMAGES}/nbd.raw")
 
 
-def snapshots(_reader, first, _second, third):
+def snapshots(_reader, first, second, third):
     wait_for("the timer to take a snapshot", lambda: "hourly-" in first.run("distcloud snapshot list /datastore/kept"), 720, 5)
     first.run("cmp /datastore/kept/disk /datastore/kept/.snapshots/$(ls /datastore/kept/.snapshots | head -1)/disk")
-    wait_for("its service to say so", lambda: "is taken" in third.run("journalctl -q -u 'distcloud-snapshot@*'"), 60, 1)
+    wait_for("its service to say so", lambda: any("is taken" in host.run("journalctl -q -u distcloud-schedules")
+                                                  for host in (first, second, third)), 60, 1)
 
 
 def leave(_reader, first, _second, third):
@@ -172,6 +173,8 @@ def test(cities):
     try:
         hosts = reader.cluster()
         expect(not any(map(timers, hosts)), "a timer is on by default")
+        for host in hosts:
+            host.run("systemctl is-active distcloud-schedules.timer")
         hosts[2].run("mkdir /datastore/kept; head -c 1M /dev/urandom >/datastore/kept/disk")
         for part in parts:
             if part == "dies" or (part == "snapshots" and "dies" not in parts):     # early, since it takes long

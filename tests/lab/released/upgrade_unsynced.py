@@ -17,7 +17,7 @@ from lab.posix.posix_calls import read
 from lab.released import upgrading
 from lab.released.upgrading import expect
 from lab.restart import successors
-from cluster import Cluster, main_guard
+from cluster import Cluster, main_guard, run
 
 WRITES = ((3, 1), (100, 16), (200, INLINE_MAX), (2000, INLINE_MAX + 1), (8192, 8192), (9000, 32), (len(OLD) - 10, 50))
 
@@ -50,6 +50,19 @@ def takes_over(cluster, which):
            f"the {which} program does not refuse a listing that the cluster's level lacks")
     os.close(fd)
     expect(read(f"{cluster.mount(cluster.sites[1])}/{which}") == wanted, f"the {which} program has stored other data")
+
+
+def schedules_stay_local(cluster):
+    """Before the upgrade is finished, today's command sets what the earlier one can run."""
+    run(["mount", "-t", "tmpfs", "-o", "mode=755", "run", "/run"])      # hides the machine's systemd
+    vm = cluster.mount(cluster.sites[0]) + "/scheduled"
+    os.mkdir(vm)
+    open(vm + "/disk", "wb").close()
+    for words, code, text in ((["--every", "day"], 1, "let cron call"), (["--every", "week"], 2, "finish the upgrade"),
+                              (["--every", "day", "--each"], 2, "finish the upgrade")):
+        said = cluster.distcloud("snapshot", "schedule", vm, "--keep", "2", *words, well=(code,))
+        expect(text in said, said)
+    expect(os.listxattr(vm) == ["user.distcloud.schedule.day"], f"the attributes are {os.listxattr(vm)}")
 
 
 def replays_retained_pages(cluster):
@@ -88,6 +101,7 @@ def test(cluster):
         takes_over(cluster, which)
     if sys.argv[3] != "b82d76bf":       # it has no snapshots
         replays_retained_pages(cluster)
+        schedules_stay_local(cluster)
 
 
 if __name__ == "__main__":

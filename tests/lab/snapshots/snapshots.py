@@ -7,7 +7,7 @@ PART:  daily      (the default) two sites write in turn while a third takes snap
        errors     wrong names, limits and other people's files change nothing
        exports    chains of seven are restored by qemu-img alone; an export that is killed
        rollbacks  open and locked disks, NFS, NBD, a rollback that is killed, and one at the limit of snapshots
-       schedules  what they keep and delete, their timer, and what status and metrics say
+       schedules  local ones: what they keep and delete, their timer, and what status and metrics say
        space      a quota, and a full datastore
        faults     a new disk, a drain, and a takeover under local durability
        partition  no snapshot takes a disk from a writer whose site is cut off, nor does the rollback of another disk
@@ -187,7 +187,7 @@ def errors(cluster):
     for name in ("", "a/b", "..", ".hidden", "a b", "x" * 129):
         refused(cluster, "a name has", "create", vm, name, well=64)
     refused(cluster, "choose another", "create", vm, "daily-2020-01-01", well=64)
-    refused(cluster, "hour or day", "create", vm, "--every", "week", "--keep", 1, well=64)
+    refused(cluster, "hour, day or week", "create", vm, "--every", "month", "--keep", 1, well=64)
     refused(cluster, "from 1 to 250", "schedule", vm, "--every", "day", "--keep", 0, well=64)
     for says, *words in (("that name exists", "create", vm, "a"), ("No such file", "create", f"{vm}/none", "c"),
                          ("has no files", "create", f"{top}/empty", "c"), ("more than 32", "create", f"{top}/many", "c"),
@@ -548,10 +548,13 @@ def schedules(cluster):
     vm = os.path.dirname(disk.at())
     refused(cluster, "cron", "schedule", vm, "--every", "day", "--keep", 2, well=1)
     os.makedirs("/run/systemd/system")
-    *asked, unit = timer(cluster, vm, "schedule", "--every", "day", "--keep", 2)
-    expect(f"the timer is started: {asked}", asked[-2:] == ["enable", "--now"])
+    asked = timer(cluster, vm, "schedule", "--every", "day", "--keep", 2)
+    expect(f"the cluster's timer is started: {asked}", asked[-2:] == ["start", "distcloud-schedules.timer"])
+    *_, unit = timer(cluster, vm, "unschedule")
     if shutil.which("systemd-escape"):
         expect(f"{unit} names the path", unit == run(["systemd-escape", "--path", "--template=distcloud-snapshot@.timer", vm]).strip())
+    snapshot(cluster, "create", vm, "--every", "day", "--keep", 2)      # a local one, from here on
+    shutil.rmtree(f"{vm}/.snapshots")
     refused(cluster, "has a schedule", "schedule", disk.at(), "--every", "day", "--keep", 1)
     refused(cluster, "250 in all", "schedule", vm, "--every", "hour", "--keep", 249)
     disk.take("manual")

@@ -248,7 +248,9 @@ class Timer(Worker):
         (self.library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 
     def schedule(self, guest):
-        self.hosts[0].says(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", "let cron call", well=(1,))
+        """A local one, as 0.3.0 sets it: it goes by the clock of the command."""
+        self.hosts[0].run(shlex.join(["python3", "-c", "import os, sys, time; os.setxattr(sys.argv[1], 'user.distcloud.schedule.hour', "
+                                      f"b'%d {KEEP} %d 0 ' % (os.stat(sys.argv[1]).st_ino, time.time()))", guest.directory]))
 
     def use(self, hosts):
         with self.in_turn:

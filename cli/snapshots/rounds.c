@@ -1,0 +1,328 @@
+/* Runs the cluster's schedules: each mount, each schedule there, and each of its guests is a process. */
+#include "cli/snapshots/schedule.h"
+
+#include "common/base/clock.h"
+#include "common/base/project.h"
+
+#include <stdlib.h>
+
+#define GUEST_SECONDS 300
+#define SCHEDULE_SECONDS 1500
+#define MOUNT_SECONDS 1740  /* distcloud-schedules.service has 30 minutes */
+#define OF_PROJECT_MAX 2000 /* schedules, about */
+
+void turns_add(json_t *turns, json_t *more)
+{
+	json_array_extend(turns, more);
+	json_decref(more);
+}
+
+/* For the reason that fail() has just printed. */
+static json_t *failed_turn(const char *dir, const struct schedule *of, uint64_t now_s)
+{
+	struct schedule s = *of;
+
+	s.state = SCHEDULE_OK;
+	s.turn_s = now_s;
+	turn_judge(&s, SCHEDULE_FAILED);
+	return turn_json(dir, &s);
+}
+
+/* --- one schedule --- */
+
+struct round {
+	const struct place *p;
+	struct schedule s; /* as it was found */
+	uint64_t now_s;
+	struct names guests;
+	unsigned first; /* machines that run at once begin with different guests */
+};
+
+static const char *guest_name(const struct round *r, unsigned job)
+{
+	return r->guests.entry[(r->first + job) % r->guests.n]->d_name;
+}
+
+/* One without files gets no snapshots, but may hide disks. */
+static json_t *turn_of_guest(const struct round *r, const struct place *guest)
+{
+	struct schedule s = r->s;
+	struct schedules own;
+	bool has_own = false;
+	json_t *turn = NULL;
+
+	if (!schedules_load(guest, &own))
+		turn = failed_turn(guest->dir, &s, r->now_s);
+	for (unsigned i = 0; i < own.n; i++)
+		has_own |= own.at[i].of_cluster && own.at[i].period == s.period && !own.at[i].each &&
+		           !own.at[i].file[0];
+	if (!turn && !has_own && guest_has_files(guest)) {
+		turn = turn_take(guest, &s, r->now_s);
+	} else if (!turn && !has_own && !covers_all(guest, false, &own)) {
+		s.state = SCHEDULE_OK;
+		s.turn_s = r->now_s;
+		turn_judge(&s, SCHEDULE_INCOMPLETE);
+		turn = turn_json(guest->dir, &s);
+	}
+	mem_free(own.at);
+	return turn;
+}
+
+/* An array with one turn or none. */
+static json_t *run_guest(void *ctx, unsigned job)
+{
+	struct round *r = ctx;
+	json_t *turns = json_array(), *turn = NULL;
+	struct place guest;
+	int rc;
+
+	if (!r->s.each)
+		return json_pack("[o]", turn_take(r->p, &r->s, r->now_s));
+	rc = guest_open(r->p, guest_name(r, job), &guest);
+	if (rc == 0)
+		turn = turn_of_guest(r, &guest);
+	else if (rc != -ENOENT && !fail("%s: %s", shown(guest.dir, NULL), err_text(rc)))
+		turn = failed_turn(guest.dir, &r->s, r->now_s);
+	if (turn)
+		json_array_append_new(turns, turn);
+	place_close(&guest);
+	return turns;
+}
+
+static json_t *run_guests(struct round *r)
+{
+	const struct apart apart = {r->s.each ? r->guests.n : 1, GUEST_SECONDS, run_guest, r};
+	json_t *results = apart_on_each(&apart), *turns = json_array();
+
+	for (unsigned i = 0; i < apart.jobs; i++) {
+		json_t *result = json_array_get(results, i);
+		char *dir = mem_printf("%s%s%s", r->p->dir, r->s.each ? "/" : "",
+		                       r->s.each ? guest_name(r, i) : "");
+
+		if (json_is_null(result) &&
+		    !fail("the turn of %s has died, or has not ended in %u minutes; see "
+		          "distcloud why",
+		          shown(dir, NULL), GUEST_SECONDS / 60))
+			json_array_append_new(turns, failed_turn(dir, &r->s, r->now_s));
+		json_array_extend(turns, result);
+		mem_free(dir);
+	}
+	json_decref(results);
+	return turns;
+}
+
+/* The schedule gets the worst state of its guests. */
+static void sum_up(struct schedule *s, const json_t *turns)
+{
+	const json_t *turn, *worst = NULL;
+	unsigned n = 0;
+	size_t i;
+
+	json_array_foreach(turns, i, turn) {
+		if (turn_is_worse(turn_state(turn), s->state)) {
+			s->state = turn_state(turn);
+			worst = turn;
+			n = 0;
+		}
+		n += turn_state(turn) == s->state;
+	}
+	if (worst && n > 1)
+		snprintf(s->why, sizeof(s->why), "%u guests, such as: %s", n, ctl_text(worst, "why"));
+	else if (worst)
+		snprintf(s->why, sizeof(s->why), "%s", ctl_text(worst, "why"));
+}
+
+static bool has_failed(const struct schedule *s)
+{
+	return s->state == SCHEDULE_FAILED || s->state == SCHEDULE_SKIPPED;
+}
+
+static bool is_due(const struct schedule *s, uint64_t now_s)
+{
+	return !s->has_run || has_failed(s) || s->turn_s / SCHEDULE_TURN_S != now_s / SCHEDULE_TURN_S;
+}
+
+/* Not if it was ended or changed meanwhile, nor over a better or later turn of another machine. */
+static bool note(const struct round *r, const struct schedule *result)
+{
+	struct schedules all;
+	bool good = schedules_load(r->p, &all);
+	const struct schedule *now = schedules_same(&all, result, true);
+	const bool by_other = now && now->has_run &&
+	                      (!r->s.has_run || now->turn_s != r->s.turn_s || now->state != r->s.state);
+	const bool is_outdone =
+		by_other && !has_failed(now) && (has_failed(result) || now->turn_s > result->turn_s);
+
+	if (good && now && now->keep == result->keep && !is_outdone)
+		good = schedule_note_turn(r->p, result);
+	mem_free(all.at);
+	return good;
+}
+
+json_t *round_run(const struct place *p, const struct schedule *s)
+{
+	struct round r = {p, *s, .first = (unsigned)(clock_wall() / 1000 % 1000003)};
+	const int rc = cluster_time_s(p->fd, &r.now_s);
+	struct schedules own = {0};
+	struct schedule result = *s;
+	json_t *turns;
+
+	if (rc < 0 && !fail("cannot run the schedule of %s: %s", shown(p->given, NULL), call_why(rc)))
+		return json_pack("[o]", failed_turn(p->dir, s, machine_time_s()));
+	result.state = SCHEDULE_OK;
+	result.why[0] = '\0';
+	result.turn_s = r.now_s;
+	if (s->each && (!guests_read(p, &r.guests) || !schedules_load(p, &own)))
+		turn_judge(&result, SCHEDULE_FAILED);
+	else if (s->each && !covers_all(p, true, &own))
+		turn_judge(&result, SCHEDULE_INCOMPLETE);
+	turns = run_guests(&r);
+	sum_up(&result, turns);
+	if (s->each)
+		json_array_insert_new(turns, 0, turn_json(p->dir, &result));
+	if (!note(&r, &result))
+		json_array_append_new(turns, failed_turn(p->dir, s, r.now_s));
+	names_free(&r.guests);
+	mem_free(own.at);
+	return turns;
+}
+
+/* --- one mount --- */
+
+struct due {
+	const struct found *found;
+	uint64_t order;
+};
+
+struct mount {
+	struct place top;
+	struct founds all;
+	struct due *due;
+};
+
+/* -ENOENT also if the path has come to lead to a link or to another directory: the next run has the new one. */
+static int open_found(const struct place *top, const struct found *f, struct place *out)
+{
+	char *path = mem_printf("%s", f->path), *rest = NULL;
+	int rc;
+
+	*out = (struct place){.dir = mem_printf("%s", top->dir), .fd = dup(top->fd), .st = top->st};
+	rc = out->fd < 0 ? -errno : 0;
+	for (const char *name = strtok_r(path, "/", &rest); name && rc == 0;
+	     name = strtok_r(NULL, "/", &rest)) {
+		struct place above = *out;
+
+		rc = guest_open(&above, name, out);
+		place_close(&above);
+	}
+	mem_free(path);
+	out->given = out->dir;
+	out->file = f->s.file[0] ? mem_printf("%s", f->s.file) : NULL;
+	return rc == 0 && out->st.st_ino != f->s.dir ? -ENOENT : rc;
+}
+
+static json_t *run_found(void *ctx, unsigned job)
+{
+	const struct mount *m = ctx;
+	const struct found *f = m->due[job].found;
+	struct schedules all = {0};
+	const struct schedule *s;
+	struct place p;
+	const int rc = open_found(&m->top, f, &p);
+	json_t *turns = json_array();
+
+	if (rc < 0 ? rc != -ENOENT && !fail("%s: %s", shown(p.dir, NULL), err_text(rc))
+	           : !schedules_load(&p, &all))
+		json_array_append_new(turns, failed_turn(p.dir, &f->s, m->all.now_s));
+	else if ((s = schedules_same(&all, &f->s, true)) && is_due(s, m->all.now_s))
+		turns_add(turns, round_run(&p, s));
+	mem_free(all.at);
+	place_close(&p);
+	return turns;
+}
+
+static int by_order(const void *a, const void *b)
+{
+	const struct due *x = a, *y = b;
+
+	return (x->order > y->order) - (x->order < y->order);
+}
+
+/* Those outside of projects come first. Then the projects take turns, so that none keeps the others waiting. */
+static unsigned find_due(struct mount *m)
+{
+	uint64_t of_project = 0;
+	unsigned n = 0;
+
+	m->due = mem_new_array(m->all.n + 1, sizeof(*m->due));
+	for (const struct found *f = m->all.at; f && f < m->all.at + m->all.n; f++) {
+		const project_t project = file_project(f->s.dir);
+		const uint32_t chance = (uint32_t)((f->s.dir + (uint64_t)getpid()) * 0x9e3779b97f4a7c15u >> 32);
+
+		if (!is_due(&f->s, m->all.now_s))
+			continue;
+		of_project = n > 0 && file_project(m->due[n - 1].found->s.dir) == project ? of_project + 1 : 1;
+		m->due[n++] = (struct due){f, (project ? of_project << 32 : 0) | chance};
+	}
+	qsort(m->due, n, sizeof(*m->due), by_order);
+	return n;
+}
+
+static void tell_clock(uint64_t now_s)
+{
+	const uint64_t own_s = machine_time_s(), by_s = MAX(own_s, now_s) - MIN(own_s, now_s);
+
+	if (by_s > SCHEDULE_AHEAD_S)
+		fprintf(stderr,
+		        "distcloud: notice: this machine's clock is %" PRIu64 " min %s; schedules go by the "
+		        "cluster's\n",
+		        by_s / 60, own_s > now_s ? "ahead" : "behind");
+}
+
+/* A job that has not answered counts as a failed turn of the mount, which is noted nowhere. */
+static json_t *gather(json_t *results, const char *dir)
+{
+	json_t *turns = json_array(), *result;
+	size_t i;
+
+	json_array_foreach(results, i, result)
+		if (json_array_extend(turns, result) < 0 &&
+		    !fail("schedules in %s have not ended in time; see distcloud status", shown(dir, NULL)))
+			json_array_append_new(turns, failed_turn(dir, &(struct schedule){0}, machine_time_s()));
+	json_decref(results);
+	return turns;
+}
+
+static json_t *run_mount(void *ctx, unsigned job)
+{
+	const char *dir = json_string_value(json_array_get(ctx, job));
+	struct mount m = {.top = {.dir = mem_printf("%s", dir), .fd = open(dir, OPEN_DIR)}};
+	int rc = m.top.fd < 0 || fstat(m.top.fd, &m.top.st) < 0 ? -errno : 0;
+	json_t *turns = json_array();
+
+	if (rc == 0)
+		rc = schedules_find(m.top.fd, true, OF_PROJECT_MAX, &m.all);
+	if (rc == 0 && m.all.n > 0) {
+		const struct apart apart = {find_due(&m), SCHEDULE_SECONDS, run_found, &m};
+
+		tell_clock(m.all.now_s);
+		turns_add(turns, gather(apart_on_each(&apart), dir));
+	} else if (rc < 0 && !is_too_early(rc)) {
+		fail("cannot find the schedules in %s: %s", shown(dir, NULL), call_why(rc));
+		json_array_append_new(turns, failed_turn(dir, &(struct schedule){0}, machine_time_s()));
+	}
+	mem_free(m.due);
+	founds_free(&m.all);
+	place_close(&m.top);
+	return turns;
+}
+
+json_t *rounds_run_due(void)
+{
+	json_t *mounts = mounts_of_root(), *turns;
+	const struct apart apart = {(unsigned)json_array_size(mounts), MOUNT_SECONDS, run_mount, mounts};
+
+	turns = gather(apart_on_each(&apart), "/");
+	json_decref(mounts);
+	return turns;
+}
