@@ -41,13 +41,15 @@ class Run(NamedTuple):
         return wait_for("a leader of the catalog", self.cluster.leader).site
 
 
-def triangle(rtt_ms, cores=2):
+def triangle(rtt_ms, cores=2, mbit=None):
     """The topology of the drills with another delay, and one vote in each site, for few processors."""
     t = topology.load(TOPOLOGY)
     for site in t.sites.values():
         site.servers.update(hint=1, core=cores)
     for link in t.links.values():
         link.delay = rtt_ms / 2e3
+        if mbit:
+            link.rate = mbit * 10**6
     return t
 
 
@@ -57,8 +59,8 @@ def tell_congestion(used):
 
 
 @contextlib.contextmanager
-def servers(directory, bindir, of_build, rtt_ms, cores, options):
-    with net.Network(triangle(rtt_ms, cores), directory, bindir) as network:
+def servers(directory, bindir, of_build, rtt_ms, cores, options, mbit=None):
+    with net.Network(triangle(rtt_ms, cores, mbit), directory, bindir) as network:
         network.wait_converged(60)
         cluster = NetCluster(network, options)
         cluster.bindir = os.path.abspath(of_build)
@@ -79,8 +81,8 @@ def builds(bindir):
     return {"new": bindir, **({"old": os.environ["OLD"]} if os.environ.get("OLD") else {})}
 
 
-def main(doc, name, measure, rtts="10", cores=2, options=None, head=None):
-    """options: {kind: {key: value}} of the servers' configurations; head: of a table."""
+def main(doc, name, measure, rtts="10", cores=2, options=None, head=None, mbit=None):
+    """options: {kind: {key: value}} of the servers' configurations; head: of a table; mbit: the links' rate."""
     if len(sys.argv) not in (2, 3):
         sys.exit(doc)
     bindir = os.path.abspath(sys.argv[1])
@@ -92,7 +94,7 @@ def main(doc, name, measure, rtts="10", cores=2, options=None, head=None):
     try:
         for word in os.environ.get("RTTS", rtts).split():
             for build, programs in builds(bindir).items():
-                with servers(os.path.join(directory, "net"), bindir, programs, float(word), cores, options) as cluster:
+                with servers(os.path.join(directory, "net"), bindir, programs, float(word), cores, options, mbit) as cluster:
                     measure(Run(cluster, build, float(word), bindir, directory))
     except (Failure, OSError, ValueError, subprocess.SubprocessError) as e:
         sys.exit(f"bench: {e}")

@@ -105,6 +105,7 @@ struct vol_stats {
 	uint64_t files, buffered_bytes, stale_blocks, repairs, recoveries, hedged, lost_handles;
 	uint64_t lost_pages; /* pages that no replica can read */
 	uint64_t writes, reads, flushes;
+	uint64_t read_ahead, read_ahead_unused; /* bytes */
 	uint64_t leaseless, compared; /* reads without a lease, and questions about pages that differ */
 	uint64_t held; /* files */
 	uint64_t moves; /* moves asked for and completed here */

@@ -370,6 +370,11 @@ static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, 
 	}
 	if (vol_op_has(req->op, TRAIT_READS_DATA) && view_busy(f))
 		return for_base(f, c);
+	if (req->op == VOL_READ && f->io.ahead && f->io.reads) { /* it is being read ahead */
+		if (clone_limit(f))
+			(void)for_base(f, c);
+		return for_replies(f, req, WAIT_READ, c);
+	}
 	if (f->blocks.learns)
 		return for_version(f, req, c);
 	if (state_of(req)->flags & (REQ_GROWS | REQ_PORTION) &&

@@ -48,6 +48,7 @@ TESTS = [
     *script("posix/posix.py", full("posix", 70, limit=1200, megabytes=1700)),
     *script("posix/durable.py", quick("durable", 8, "P1", megabytes=1000)),
     *script("posix/two_sites.py", quick("two_sites", 30, "P3")),
+    *script("posix/read_ahead.py", quick("read_ahead", 6, "P3", needs="qemu-io", megabytes=1000)),
     *script("posix/programs.py", full("programs", 50, megabytes=1600)),
     *script("posix/signals.py", full("signals", 50)),
 

@@ -185,4 +185,8 @@ enum leaseless_bug {
 	VOLUME_BUG_COPIES_GAPS,       /* B13: a copy reads the pages between those that differ */
 	VOLUME_BUG_COPY_IMPATIENT,    /* B14: a copy is given up while its source seeks */
 	VOLUME_BUG_HEDGES_SEEKS,      /* B14: a read is hedged while its disk seeks */
+	VOLUME_BUG_AHEAD_WRITTEN,     /* B16: what was read ahead outlives a write */
+	VOLUME_BUG_AHEAD_UNLEASED,    /* B16: ... or the lease */
+	VOLUME_BUG_AHEAD_CUT,         /* B16: ... or the cut of a clone */
+	VOLUME_BUG_AHEAD_AWAITED,     /* B16: a reader waits for it for ever */
 };

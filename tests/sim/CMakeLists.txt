@@ -61,7 +61,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		checks/check_space.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
 		scenarios/scenario.c scenarios/stage.c
 		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
-		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/recovery.c scenarios/data/restart.c
+		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/read_ahead.c
+		scenarios/data/recovery.c scenarios/data/restart.c
 		scenarios/data/returns.c scenarios/data/space.c scenarios/data/stand_in.c scenarios/data/told.c scenarios/data/waiting.c
 		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/migration/pause.c scenarios/migration/random.c scenarios/migration/steps.c scenarios/migration/traps.c

@@ -107,12 +107,15 @@ void writer_add(struct block *b, const struct new_record *w)
 	const bool of_log = b->no == BLOCK_LOG || w->again.epoch;
 	const uint64_t ticket = of_log ? 0 : gate_ticket(f);
 	const bool of_clone = f->blocks.pinned && f->blocks.pinned->stamped == STAMP_CLONE && b->no < BLOCK_LOG;
+	const uint64_t start = b->no * file_block_bytes(f);
 	struct record *r;
 
 	CHECK(b->known);
 	CHECK(f->lease.mode == LEASE_EXCLUSIVE);
 	CHECK(f->lease.phase != PHASE_RELEASE); /* that has told size and times already */
 	CHECK(len <= file_block_bytes(f) && off <= file_block_bytes(f) - len);
+	if (f->io.ahead && b->no < BLOCK_LOG)
+		read_ahead_outdated(f, start + off, start + off + len);
 	usage_written(b, w->op, off, len);
 	if (of_clone && b->no * file_block_bytes(f) < clone_limit(f))
 		block_own_written(b, w->op, off, len);

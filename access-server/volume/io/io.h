@@ -10,6 +10,7 @@
 struct file_io {
 	struct vol_req *flushing; /* in the order of req_state.n */
 	struct read_op *reads;
+	struct read_ahead *ahead; /* NULL: it was not read lately */
 	struct scan_op *scan_ops;
 	nsec_t written_at;     /* the last time by a program here */
 	nsec_t synced_at;      /* when a flush last ended */
@@ -31,6 +32,7 @@ struct file_io {
 
 struct vol_io {
 	struct vol_req *syncing; /* SYNC requests */
+	uint64_t ahead_bytes;    /* of all that is read ahead */
 	struct remote_ask *remote;
 	uint64_t remote_bytes; /* asked of all holders since */
 	nsec_t remote_since;
@@ -68,6 +70,11 @@ bool read_interrupt(struct file *f, struct vol_req *req);
 void scans_abort(struct file *f);
 bool scan_op_interrupt(struct file *f, struct vol_req *req);
 void write_ahead(struct file *f); /* asks for space while the lease is being asked for */
+
+/* --- read_ahead.c: both drop what is read ahead, also if it is still on its way --- */
+
+void read_ahead_outdated(struct file *f, uint64_t off, uint64_t end); /* these bytes change */
+void read_ahead_end(struct file *f);                                  /* any may */
 
 /* --- flush.c --- */
 

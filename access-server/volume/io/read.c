@@ -9,7 +9,7 @@
  *   under the next one;
  * - of a clone, a page comes from the base only if it has no stamp in that answer, and no record has it;
  * - a reply that shows a seal above our epoch ends the lease, whatever the clock says (trap A10c). */
-#include "access-server/volume/io/ops.h"
+#include "access-server/volume/io/read_ahead.h"
 
 #define HEDGE_MIN (10 * NSEC_MSEC)
 #define HEDGE_UNKNOWN (50 * NSEC_MSEC)
@@ -56,6 +56,7 @@ struct read_op {
 	unsigned left, pieces;
 	int base_error;
 	struct block *lifts;               /* it has no request, and reads a page of this block for lift.c */
+	struct chunk *chunk;               /* it has no request, and fills this for read_ahead.c */
 	bool damaged; /* it has met a record that is */
 	struct read_piece piece[];
 };
@@ -83,6 +84,8 @@ static void op_free(struct read_op *op)
 	if (op->lifts)
 		block_lifts(op->lifts, -1);
 	DL_DELETE(op->f->io.reads, op);
+	if (op->chunk)
+		op->chunk->op = NULL;
 	if (op->req)
 		rs(op->req)->op = NULL;
 	iobuf_put(op->out.buf);
@@ -91,6 +94,7 @@ static void op_free(struct read_op *op)
 
 void reads_abort(struct file *f)
 {
+	read_ahead_end(f);
 	while (f->io.reads) {
 		struct read_op *op = f->io.reads;
 		struct vol_req *req = op->req;
@@ -149,11 +153,25 @@ static void lift_ends(struct read_op *op, int rc)
 	op_free(op);
 }
 
+static void chunk_ends(struct read_op *op, bool good)
+{
+	if (good && lease_holds(op) && !op->damaged && !op->base_error) {
+		op->chunk->data = op->out;
+		op->out = (struct slice){0};
+	}
+	file_wake(op->f);
+	op_free(op);
+}
+
 static void op_finish(struct read_op *op)
 {
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
+	if (op->chunk) {
+		chunk_ends(op, true);
+		return;
+	}
 	if (op->lifts) {
 		lift_ends(op, op->base_error);
 		return;
@@ -445,6 +463,8 @@ static void ask(struct read_piece *p, unsigned i)
 	m.read.min = b ? b->freed : VERSION_NONE;
 	if (f->v->env->levels.cluster >= LEVEL_UNCHECKED && !(p->doubted >> i & 1) && !p->single)
 		m.read.flags |= READ_UNCHECKED;
+	if (p->op->chunk && f->v->env->levels.cluster >= LEVEL_PARTS)
+		m.read.flags |= READ_BACKGROUND;
 	p->rpc[i] = file_rpc(f, &m, on_read, p, i);
 }
 
@@ -562,12 +582,25 @@ static void piece_bad(struct read_piece *p)
 	}
 }
 
+/* Only the nearest replica is asked, and once. */
+static void piece_of_chunk_next(struct read_piece *p)
+{
+	if (p->tried)
+		chunk_ends(p->op, false);
+	else if (p->replicas > 0)
+		ask(p, p->order[0]);
+}
+
 /* Asks the next replica. If all were asked, waits for an answer and then begins again. */
 static void piece_next(struct read_piece *p)
 {
 	struct file *f = p->op->f;
 	bool asking = false;
 
+	if (p->op->chunk) {
+		piece_of_chunk_next(p);
+		return;
+	}
 	if (all_bad(p)) {
 		piece_bad(p);
 		return;
@@ -638,7 +671,7 @@ static void base_start(struct read_piece *p)
 	p->own = mem_new(file_block_bytes(f) / PAGE_BYTES / 8);
 	(void)note_own(p, NULL);
 	if (pages_inherited(p) > 0) {
-		p->base = base_read_start(f, p->no, p->from, p->to, on_base, p);
+		p->base = base_read_start(f, p->no, p->from, p->to, p->op->chunk != NULL, on_base, p);
 		return;
 	}
 	mem_free(p->own);
@@ -714,6 +747,30 @@ void read_to_lift(struct file *f, struct block *b, uint32_t page)
 	piece_start(&op->piece[0]);
 }
 
+void read_chunk(struct file *f, struct chunk *c)
+{
+	struct read_op *op = c->op = op_new(f, c->off, c->end);
+
+	op->chunk = c;
+	for (unsigned i = 0, pieces = op->pieces; i < pieces; i++)
+		piece_start(&op->piece[i]); /* after the last piece `op` may be freed */
+}
+
+void read_chunk_cancel(struct chunk *c)
+{
+	op_free(c->op);
+}
+
+nsec_t read_patience(struct file *f, uint64_t off)
+{
+	server_id_t server[REPLICAS];
+	unsigned order[REPLICAS];
+
+	if (replicas_by_nearness(f, off / file_block_bytes(f), order, server) == 0)
+		return 0;
+	return hedge_after(f->v, server[order[0]]);
+}
+
 /* With cache=none QEMU first opens an image read-only, and tries which alignment O_DIRECT needs: it reads one
  * byte at offset 0, and then one page. If these waited for the home, it would never come to the open for
  * writing that a timed takeover needs (trap L8). It wants no data, and takes any error but EINVAL for a yes. */
@@ -733,6 +790,7 @@ bool read_try(struct file *f, struct vol_req *req)
 {
 	uint64_t bytes = file_block_bytes(f), end;
 	struct read_op *op;
+	enum ahead_answer ahead;
 	unsigned pieces, i;
 
 	if (req->off >= f->inode.current.size || req->len == 0) {
@@ -754,11 +812,21 @@ bool read_try(struct file *f, struct vol_req *req)
 	for (uint64_t no = req->off / bytes; no * bytes < end; no++)
 		if (recovery_block_waits(f, no))
 			return false;
+	ahead = read_ahead_take(f, req->off, end, &req->out);
+	if (ahead == AHEAD_WAITS)
+		return false;
+	f->v->stats.reads++;
+	if (ahead == AHEAD_HAS) {
+		req->out_len = req->out.len;
+		cache_filled(f, req);
+		vol_complete(f->v, req, 0);
+		return true;
+	}
 	op = op_new(f, req->off, end);
 	op->req = req;
 	rs(req)->op = op;
-	f->v->stats.reads++;
 	for (i = 0; i < pieces; i++)
 		piece_start(&op->piece[i]); /* after the last piece `op` may be freed */
+	read_ahead_more(f);
 	return true;
 }

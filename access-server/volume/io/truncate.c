@@ -40,6 +40,7 @@ static void cut(struct scan_op *op)
 		file_requeue(f, req); /* another truncate was faster */
 		return;
 	}
+	read_ahead_end(f); /* what a clone inherits goes without a record */
 	resize_begins(f, req, size);
 	attr_resize(f, size);
 	attr_touch(f);

@@ -35,6 +35,7 @@ void lease_move(struct file *f, enum file_phase phase, enum lease_mode mode)
 {
 	TRACE("volume.lease file epoch phase mode", f->ino, f->lease.epoch, phase, mode);
 	CHECK(is_legal(f->lease.phase, phase, mode));
+	read_ahead_end(f);
 	f->lease.phase = phase;
 	f->lease.mode = mode;
 	file_keep(f);

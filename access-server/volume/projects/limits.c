@@ -197,6 +197,24 @@ struct spread limits_spread(const struct file *f, uint32_t len)
 	return (struct spread){ALIGN_UP(DIV_UP(len, parts), PART_BYTES), time};
 }
 
+void limits_charge_unused(const struct file *f, uint64_t bytes)
+{
+	struct account *a = account_find(f->v, file_project(f->ino));
+
+	if (!a)
+		return;
+	a->limits.done[LIMIT_BYTES] += bytes;
+	a->limits.tokens[LIMIT_BYTES] -= a->limits.rate[LIMIT_BYTES] ? (double)bytes : 0;
+}
+
+uint64_t limits_ahead_most(const struct file *f)
+{
+	const struct account *a = account_find(f->v, file_project(f->ino));
+	const uint64_t rate = a ? a->limits.rate[LIMIT_BYTES] : 0;
+
+	return rate ? rate / (uint64_t)(NSEC_SEC / SPREAD_MOST) : UINT64_MAX;
+}
+
 void limits_step(struct file *f)
 {
 	struct account *a = is_awaited(f) ? account_find(f->v, file_project(f->ino)) : NULL;

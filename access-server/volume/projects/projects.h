@@ -108,6 +108,9 @@ struct spread {
 	uint64_t bytes;
 	nsec_t time;
 } limits_spread(const struct file *f, uint32_t len);
+/* What is read ahead is paid for by the reads that get it, and the rest when it is dropped. */
+void limits_charge_unused(const struct file *f, uint64_t bytes);
+uint64_t limits_ahead_most(const struct file *f); /* bytes, so that it is no burst */
 void limits_step(struct file *f); /* lets its requests go if a recall waits for them */
 bool limits_hold(const struct volume *v, const struct vol_req *req); /* also until the share is known */
 bool limits_throttle(const struct volume *v, const struct vol_req *req); /* it waits for a limit that is set */

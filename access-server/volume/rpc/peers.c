@@ -117,7 +117,7 @@ void peer_read_answered(struct volume *v, const struct rpc *rpc)
 
 	peer->owes_read = false;
 	peer->silent_since = v->now;
-	if (rpc->sent_at == 0)
+	if (rpc->sent_at == 0 || rpc->m.read.flags & READ_BACKGROUND) /* that may have waited in queues */
 		return;
 	peer->latency = peer->latency ? (7 * peer->latency + took) / 8 : took;
 }

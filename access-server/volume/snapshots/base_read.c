@@ -35,7 +35,7 @@ struct base_read {
 	unsigned layers; /* 0: it waits for the view */
 	struct part part[LAYERS_MAX];
 	int error;
-	bool finished;
+	bool finished, ahead;
 	struct vol_timer timer;
 	void (*done)(void *ctx);
 	void *ctx;
@@ -223,8 +223,11 @@ static void ask(struct part *p, unsigned i)
 		.len = (p->end - p->at) * PAGE_BYTES,
 		.at = l->epoch,
 	};
+	m.read.flags |= r->ahead ? READ_BACKGROUND : 0;
 	peer_read_asked(v, m.dst);
 	p->rpc[i] = rpc_start(v, &m, on_read, p, i);
+	if (r->ahead)
+		return;
 	timer_set(v, &p->timer, v->now + usual + (peer->down ? 0 : (p->end - p->at) * HEDGE_PER_PAGE));
 }
 
@@ -367,13 +370,14 @@ void base_reads_go_on(struct view *w)
 			begin(r);
 }
 
-struct base_read *base_read_start(struct file *f, uint64_t no, uint32_t from, uint32_t to,
+struct base_read *base_read_start(struct file *f, uint64_t no, uint32_t from, uint32_t to, bool ahead,
                                   void (*done)(void *ctx), void *ctx)
 {
 	struct base_read *r = mem_new(sizeof(*r));
 
 	r->view = view_get(f);
 	r->no = no;
+	r->ahead = ahead;
 	r->from = from;
 	r->pages = (to - from) / PAGE_BYTES;
 	r->timer.fire = on_timer;

@@ -30,8 +30,9 @@ void views_recalled(struct volume *v, uint64_t origin); /* its place may change 
 
 struct base_read;
 
-/* Reads the whole pages [from, to) of a block. done() is called once, unless the read is freed before. */
-struct base_read *base_read_start(struct file *f, uint64_t no, uint32_t from, uint32_t to,
+/* Reads the whole pages [from, to) of a block. done() is called once, unless the read is freed before.
+ * ahead: nobody waits for it yet, so it has the lowest priority, and is not hedged. */
+struct base_read *base_read_start(struct file *f, uint64_t no, uint32_t from, uint32_t to, bool ahead,
                                   void (*done)(void *ctx), void *ctx);
 /* After that, with the limits that the file has now. Copies [off, off + len) of the block, within one page.
  * Returns 0 or a negative errno. */

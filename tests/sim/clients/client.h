@@ -44,6 +44,7 @@ struct client {
 	unsigned nfs_calls;      /* that its server works on, also if the client is cut off */
 	struct iobuf *data;
 	char name[2][4];
+	unsigned scan_left;           /* adjacent reads */
 	unsigned step;
 	unsigned errors;              /* one after the other */
 	bool locked, has_locked;      /* now; asked for it at any time */
@@ -92,6 +93,8 @@ void client_failed(struct client *cl, const char *what);
 /* What data clients and scenarios do; each writes its history. `file` is an index. */
 void client_open(struct client *cl, uint32_t file, void (*after)(struct client *cl));
 void client_close(struct client *cl, uint32_t file, void (*after)(struct client *cl));
+/* With shape.scans, every other read begins a row of adjacent ones. True: the next of these has begun. */
+bool client_scans_on(struct client *cl, void (*after)(struct client *cl));
 void client_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units,
                  void (*after)(struct client *cl));
 void client_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units,

@@ -181,6 +181,26 @@ void client_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units
 	client_submit(cl, asks ? size_known : read_done);
 }
 
+bool client_scans_on(struct client *cl, void (*after)(struct client *cl))
+{
+	struct random *r = &cl->c->w.stream[STREAM_CLIENT];
+	const struct hist_op *last = cl->c->shape.scans && cl->ops ? &cl->c->hist.op[cl->op] : NULL;
+	uint32_t unit, units;
+
+	if (!last || last->client != cl->id || last->type != HIST_READ || cl->rc != 0 || cl->req.op != VOL_READ)
+		return false;
+	if (cl->scan_left == 0)
+		cl->scan_left = random_below(r, 2) ? 1 : 4 + (unsigned)random_below(r, 12);
+	unit = last->unit + last->units;
+	units = 1 + (uint32_t)random_below(r, 3);
+	if (--cl->scan_left == 0 || (unit + units) * unit_bytes(cl) > FILE_BYTES) {
+		cl->scan_left = 0;
+		return false;
+	}
+	client_read(cl, cl->file, unit, units, after);
+	return true;
+}
+
 /* What it skips was read as zeros. */
 static void seek_done(struct client *cl)
 {

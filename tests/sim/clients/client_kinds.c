@@ -128,6 +128,8 @@ void client_step_data(struct client *cl)
 	uint32_t file = draw_file(cl), unit, units;
 	uint64_t dice = draw(cl, 100);
 
+	if (!has_gone(cl, cl->file) && client_scans_on(cl, data_done))
+		return;
 	if (has_gone(cl, file)) {
 		if (cl->handle[file])
 			client_close(cl, file, data_done);

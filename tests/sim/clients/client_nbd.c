@@ -189,7 +189,7 @@ void client_step_nbd(struct client *cl)
 	const uint32_t unit = first + (whole ? 0 : hot[draw(cl->c, ARRAY_LEN(hot))]);
 	const uint32_t units = whole ? BLOCK_PAGES : 1 + draw(cl->c, 3);
 
-	if (cl->nbd->state != RUNS)
+	if (cl->nbd->state != RUNS || client_scans_on(cl, done))
 		return;
 	if (dice < 55)
 		client_write(cl, NBD_FILE, unit, units, dice < 20, done);

@@ -12,6 +12,7 @@
 	X(LOCKS, "locks", 300)            /* a lock was granted */ \
 	X(LISTS, "listings", 300)         /* a listing has come to its end */ \
 	X(LEASELESS, "leaseless", 350)    /* a file was read without a lease */ \
+	X(AHEAD, "read-ahead", 400)       /* a read was answered with what was read ahead */ \
 	X(LOCAL, "local", 300)            /* an intent log has got a record */ \
 	X(TAKEOVER, "takeover", 300)      /* the catalog has one */ \
 	X(SNAPSHOTS, "snapshots", 350)    /* one was taken and read */ \

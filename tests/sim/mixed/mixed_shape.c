@@ -108,6 +108,7 @@ static void draw_clients(struct shape *s, struct random *r)
 	s->local_files = HAS(s, LOCAL) && one_in(r, 2);
 	s->guest = HAS(s, TAKEOVER) || (HAS(s, LOCAL) && (!s->local_files || one_in(r, 4)));
 	s->looking_site = HAS(s, LEASELESS) || one_in(r, 8) ? 2 : 0;
+	s->scans = HAS(s, AHEAD);
 	s->look_bytes = s->seeks = HAS(s, LEASELESS);
 	s->clients = MAX(s->clients, s->look_bytes);
 	/* Both need a file that one site keeps for a while. */

@@ -57,6 +57,7 @@ struct shape {
 	unsigned looking_site;      /* whose data clients only look at what others write; 0: none */
 	unsigned writing_site;      /* the only one whose data clients write; 0: all do */
 	uint32_t look_bytes;        /* a second, beyond which files are read without a lease; 0: as always */
+	bool scans;                 /* readers go on with adjacent reads, and so are read ahead of */
 	bool seeks;                 /* those who look ask for SEEK_DATA, too */
 	bool lone_writers;          /* takeovers, each without a replica that has more (trap A1) */
 	bool full_size;             /* buffers and journals have room for large files */

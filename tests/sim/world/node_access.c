@@ -208,6 +208,7 @@ void access_note_met(const struct node *n)
 	struct vol_stats stats;
 
 	vol_get_stats(n->volume, &stats);
+	n->c->met.features |= (stats.read_ahead > stats.read_ahead_unused) * FEATURE(AHEAD);
 	n->c->met.features |= (stats.leaseless > 0) * FEATURE(LEASELESS) | (stats.logged > 0) * FEATURE(LOCAL) |
 	                      (stats.moves > 0) * FEATURE(MOVES) |
 	                      (n->keeper.successors > 0) * FEATURE(RESTARTS);

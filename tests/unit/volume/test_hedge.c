@@ -108,7 +108,7 @@ Test(volume_hedge, large_reads_wait_for_a_server_that_works_through_them)
 	struct vol_req *last;
 
 	for (unsigned i = 0; i < 4; i++)
-		last = reads(handle, i * MIB, MIB);
+		last = reads(handle, (3 - i) * MIB, MIB); /* ascending ones are read ahead */
 	for (unsigned i = 0; i < 4; i++) {
 		pass(60 * NSEC_MSEC);
 		near_answers();
