@@ -57,6 +57,12 @@
 	ROW(cert_issue, TASK_TLS) \
 	ROW(cert_renew, TASK_TLS) \
 	ROW(cert_revoke, TASK_TLS) \
+	ROW(backup_run, TASK_DISASTERS) \
+	ROW(backup_schedule, TASK_DISASTERS) \
+	ROW(backup_unschedule, TASK_DISASTERS) \
+	ROW(backup_list, TASK_DISASTERS) \
+	ROW(backup_verify, TASK_DISASTERS) \
+	ROW(backup_restore, TASK_DISASTERS) \
 	ROW(catalog_save, TASK_DISASTERS) \
 	ROW(catalog_verify, TASK_DISASTERS) \
 	ROW(catalog_restore, TASK_DISASTERS) \

@@ -50,7 +50,8 @@ const char *ctl_image_text(const struct catalog_image *im)
 
 void ctl_print_backup(const struct cluster_status *status)
 {
-	const json_t *b = status_section(status, "backup");
+	const json_t *b = status_section(status, "backup"), *nightly = status_section(status, "guest_backups");
+	const uint64_t guests = ctl_number(nightly, "guests"), jobs = ctl_number(nightly, "jobs");
 
 	if (ctl_number(b, "time_ms"))
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
@@ -58,6 +59,9 @@ void ctl_print_backup(const struct cluster_status *status)
 		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
 	else if (b)
 		puts("backup:   no core server has a backup of the catalog yet");
+	if (nightly)
+		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
+		       guests, guests == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
 }
 
 static enum ctl_exit show(const struct ctl *c, const char *path, const char *what,

@@ -39,7 +39,8 @@ void timers_end(void)
 
 		if (timer_switch("disable", unit))
 			(void)setup_fail("the timer %s has ended: set its schedule on another machine, or "
-			                 "end it there; distcloud snapshot schedules lists them",
+			                 "end it there; distcloud snapshot schedules lists those of "
+			                 "snapshots",
 			                 ctl_shown(unit));
 	}
 	globfree(&links);

@@ -59,7 +59,8 @@ int call_facts(int fd, struct facts *out)
 		*out = (struct facts){.ino = st.st_ino, .size = (uint64_t)st.st_size, .point = o.point,
 		                      .taken_ms = o.taken / NSEC_MSEC, .retained = o.retained_bytes,
 		                      .snapshots = o.snapshots, .snapshot = o.sharing & SHARING_SNAPSHOT,
-		                      .damaged = o.damaged, .stored = (uint64_t)st.st_blocks * 512};
+		                      .damaged = o.damaged, .stored = (uint64_t)st.st_blocks * 512,
+		                      .before_loss = o.sharing & ORIGIN_BEFORE_LOSS};
 	return rc;
 }
 

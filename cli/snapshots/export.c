@@ -397,9 +397,9 @@ static int give_name(const struct export *e)
 	return fsync(e->dir) < 0 && errno != EINVAL ? -errno : 0;
 }
 
-static bool write_image(struct export *e)
+static bool write_image(struct export *e, const char *what)
 {
-	struct copying job = {.what = "exported", .from = e->new.fd, .to = e->fd, .ranges = &e->ranges,
+	struct copying job = {.what = what, .from = e->new.fd, .to = e->fd, .ranges = &e->ranges,
 	                      .packed = true, .at = e->image.data_at << e->image.bits};
 	int rc = work_copy(&job);
 	const bool unread = rc < 0 && !job.failed_write;
@@ -413,6 +413,26 @@ static bool write_image(struct export *e)
 	(void)unlinkat(e->dir, e->part, 0);
 	return fail("nothing is exported: cannot %s %s: %s", unread ? "read" : "write",
 	            shown(unread ? e->new.path : e->to, NULL), err_text(rc));
+}
+
+bool export_write(struct export_order *o)
+{
+	struct export e = {.old.fd = -1, .new = {o->from, o->new_fd, *o->new}, .to = o->to,
+	                   .name = strrchr(o->to, '/') + 1, .dir = o->dir, .fd = -1};
+	bool written;
+
+	if (o->backing) {
+		e.old = (struct snapshot){o->from, o->old_fd, *o->old};
+		e.backing = mem_printf("%s", o->backing);
+		e.parent.label = (struct qcow2_label){o->old->ino, o->old->taken_ms, o->old->size};
+	}
+	written = plan(&e) && open_part(&e) && write_image(&e, o->what);
+	o->data_bytes = ranges_bytes(&e.ranges, true);
+	mem_free(e.ranges.at);
+	mem_free(e.backing);
+	mem_free(e.part);
+	shut(e.fd);
+	return written;
 }
 
 /* --- what a restore needs --- */
@@ -487,7 +507,7 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 		return code;
 	work_if_interrupted("nothing is exported; repeat the command, which replaces %s.part, or delete that "
 	                    "file", shown(e->to, NULL));
-	written = plan(e) && open_part(e) && write_image(e);
+	written = plan(e) && open_part(e) && write_image(e, "exported");
 	work_is_over();
 	if (!written)
 		return CTL_FAILED;

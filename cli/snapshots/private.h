@@ -51,6 +51,7 @@ struct facts {
 	uint64_t snapshots; /* also those that are deleted, but not gone yet */
 	uint64_t retained;  /* bytes */
 	bool snapshot, damaged;
+	bool before_loss; /* a loss of its origin was accepted after it was taken */
 };
 
 /* Where a snapshot has data. It is asked piece by piece, as far as somebody wants to know. */
@@ -188,6 +189,20 @@ bool snapshot_remove(const struct place *p, const struct taken *t);
 /* For a schedule: deletes what no export holds. `deleted` gets its name if that was all. `orphans` may
  * be NULL. */
 bool snapshot_expire(const struct place *p, const struct taken *t, json_t *deleted, json_t *orphans);
+
+/* --- export.c --- */
+
+/* For a caller that keeps the chain itself. No path is opened, and no base is noted. */
+struct export_order {
+	const char *what, *from, *to; /* for the progress, and for messages */
+	const char *backing;          /* NULL: it is whole, and there is no old snapshot */
+	int dir;                      /* gets the last part of `to` */
+	int new_fd, old_fd;
+	const struct facts *new, *old;
+	uint64_t data_bytes; /* out */
+};
+
+bool export_write(struct export_order *order);
 
 /* --- export_base.c --- */
 

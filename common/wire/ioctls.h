@@ -34,10 +34,14 @@ struct ioctl_point {
 	uint64_t limit;         /* if the origin is a clone: how far its base showed through then */
 };
 
+/* Beside enum sharing, from LEVEL_BEFORE_LOSS on: a loss of this snapshot's origin was accepted after it. */
+#define ORIGIN_BEFORE_LOSS 128u
+#define LEVEL_BEFORE_LOSS 28
+
 /* On any regular file, or on a directory to learn `refusal` only. It recalls no lease. */
 struct ioctl_origin {
 	uint32_t refusal;         /* REFUSED_LEVEL */
-	uint32_t sharing;         /* enum sharing */
+	uint32_t sharing;         /* enum sharing, ORIGIN_BEFORE_LOSS */
 	uint32_t depth;           /* of a clone, or of the clone that a snapshot shows; else 0 */
 	uint32_t damaged;
 	struct ioctl_point point; /* what a snapshot shows, or what a clone was made from */

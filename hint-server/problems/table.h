@@ -380,6 +380,17 @@
 	  "the schedule of {name}{more} ends with the machine that has its timer", \
 	  "hand it over to the cluster: repeat distcloud snapshot schedule PATH as root, with the --every " \
 	  "and --keep that distcloud snapshot schedules shows") \
+	/* --- backups of guests --- */ \
+	X(GUEST_BACKUP_FAILED, "guest-backup-failed", WARNING, NOTHING, \
+	  "the nightly backup of {name} by {host}{more} has failed, or has found a fault: {detail}", \
+	  "on that machine see journalctl -u distcloud-backup, fix the cause, and run distcloud backup run") \
+	X(GUEST_BACKUP_STOPPED, "guest-backup-stopped", WARNING, NOTHING, \
+	  "the nightly backup of {name} by {host}{more} has had no result for {n} h, and its snapshots grow", \
+	  "start that machine and its distcloud-backup.timer, and check its clock; if it is gone, set the " \
+	  "job on another one, and run distcloud backup unschedule PATH --machine {host}") \
+	X(GUEST_BACKUP_INCOMPLETE, "guest-backup-incomplete", NOTICE, NOTHING, \
+	  "the nightly backup of {name} by {host}{more} lacks parts of a guest, such as of {detail}", \
+	  "move them into its directory, or back them up otherwise; distcloud backup list TARGET names them") \
 	/* --- drills --- */ \
 	X(DRILL_RUNNING, "drill-running", NOTICE, NOTHING, \
 	  "a drill is running, from {name} ({detail})", \

@@ -54,7 +54,8 @@ def check_units(prefix):
         if code or said:
             yield f"systemd-analyze verify: {said}"
         code, said = run("systemd-analyze", "--man=no", "verify", "distcloud-snapshot@datastore-vm-101.timer", "distcloud-schedules.timer",
-                         "distcloud-drill.timer", "distcloud-fault.socket", env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
+                         "distcloud-backup.timer", "distcloud-drill.timer", "distcloud-fault.socket",
+                         env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
         if code or [line for line in said.splitlines() if "is not executable" not in line]:     # it is installed elsewhere
             yield f"systemd-analyze verify: {said}"
         yield from check_tunnel(prefix)

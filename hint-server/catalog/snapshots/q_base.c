@@ -7,6 +7,7 @@
 #include "hint-server/catalog/snapshots/snapshots.h"
 
 #include "common/base/mem.h"
+#include "common/wire/ioctls.h"
 
 #include <sys/stat.h>
 
@@ -48,6 +49,15 @@ static bool tell_place(struct catalog *c, uint64_t origin, uint8_t **bytes, uint
 	return true;
 }
 
+/* The epoch is 0 until the recovery has ended. */
+static bool is_before_loss(struct catalog *c, const struct layer *l)
+{
+	uint64_t epoch;
+
+	return catalog_level(c) >= LEVEL_BEFORE_LOSS && catalog_accepted(c, l->origin, &epoch) &&
+	       (epoch == 0 || epoch >= l->epoch);
+}
+
 enum status q_base(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
 {
 	struct msg_r_base *r = &reply->m.r_base;
@@ -70,6 +80,8 @@ enum status q_base(struct catalog *c, const struct msg *q, struct catalog_reply 
 	if (len > 0)
 		memcpy(out + r->base.len, places, len);
 	mem_free(places);
+	if (!q->q_base.placed && i.sharing & SHARING_SNAPSHOT && is_before_loss(c, &b.layer[0]))
+		r->sharing |= ORIGIN_BEFORE_LOSS;
 	if (!q->q_base.placed && (!(i.sharing & SHARING_SNAPSHOT) || inode_load(c, b.layer[0].origin, &i))) {
 		r->snapshots = snapshots_count(c, i.ino, true);
 		r->retained = i.retained + (i.nlink == 0 ? i.pages : 0);

@@ -27,6 +27,10 @@ const char *health_local_exception(struct hint *h, project_t project); /* to fol
 void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project);
 bool health_rollback_interrupted(struct hint *h, uint64_t ino);
 
+/* --- health_backups.c; likewise --- */
+/* Also adds "guest_backups", if there is a job. */
+void health_judge_backups(struct hint *h, struct cluster_status *status, project_t project);
+
 /* --- health_rebuild.c --- */
 void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
 

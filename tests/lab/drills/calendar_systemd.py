@@ -12,6 +12,7 @@ PART, all by default:
   real       a real fault appears amid a drill
   nbd        an NBD client outlives a reload and a restart of the installed unit
   snapshots  the timer of a schedule of snapshots fires, which takes up to 12 minutes
+  backups    the timer of backups fires, and ends with its last job
   leave      leave and the removal of the package end all timers
 """
 
@@ -30,7 +31,7 @@ from lab.install.containers import Container, Systems, nothing_is_left
 from lab.install.page_reader import IMAGES, Reader
 from cluster import run, wait_for
 
-PARTS = ("page", "timer", "dies", "real", "nbd", "snapshots", "leave")
+PARTS = ("page", "timer", "dies", "real", "nbd", "snapshots", "backups", "leave")
 
 
 def timers(host):
@@ -151,6 +152,15 @@ def snapshots(_reader, first, second, third):
     first.run("cmp /datastore/kept/disk /datastore/kept/.snapshots/$(ls /datastore/kept/.snapshots | head -1)/disk")
     wait_for("its service to say so", lambda: any("is taken" in host.run("journalctl -q -u distcloud-schedules")
                                                   for host in (first, second, third)), 60, 1)
+
+
+def backups(_reader, first, second, _third):
+    second.says("mkdir /srv/backup; distcloud backup schedule /datastore/kept --to /srv/backup --keep 2 --at $(date -d '+75 sec' +%H:%M)",
+                "every night, by distcloud-backup.timer")
+    wait_for("the timer's result", lambda: first.json("status")["guest_backups"]["list"][0]["state"] == "ok", 240, 1)
+    second.run("distcloud backup restore /srv/backup kept --to /srv/back; cmp /srv/back/disk /datastore/kept/disk; "
+               "distcloud backup unschedule /datastore/kept; rm -r /srv/back /srv/backup; ! ls -d /etc/systemd/system/distcloud-backup*")
+    expect("distcloud-backup.timer" not in timers(second), "the timer stays")
 
 
 def leave(_reader, first, _second, third):

@@ -5,8 +5,8 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 
 usage: how_to.py BINDIR DIRECTORY PAGE
 
-PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, or
-      roll-a-guest-back, which goes on with clone-a-template
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore,
+      roll-a-guest-back, which goes on with clone-a-template, or bring-guests-in, which goes on with back-up-a-guest
 """
 
 import os
@@ -218,10 +218,40 @@ def roll_back_and_clone(reader):
     reader.compare(third)
 
 
+def bring_in_and_back_up(reader):
+    def note(host, path, *copies):
+        reader.sums.update(dict.fromkeys(copies, host.run(f"md5sum <{path}").split()[0]))
+
+    first, second, third = reader.cluster()
+    web, old = "/datastore/vm/web/disk0.raw", "/var/lib/libvirt/images"
+    first.run(f"mkdir -p {old} /etc/libvirt/qemu; cd {old}; echo '<domain/>' >/etc/libvirt/qemu/web.xml; "
+              "for name in template db; do head -c 5M /dev/urandom >$name.img; truncate -s 64M $name.img; done; "
+              "qemu-img create -f qcow2 -b template.img -F raw web.qcow2; qemu-io -f qcow2 -c 'write 1M 64k' web.qcow2")
+    reader.store(first, "mail")
+    reader.follow("1.", "2.", "If all disks")
+    reader.sums["/datastore/vm/mail/mail.img"] = reader.sums.pop(f"{IMAGES}/mail.img")
+    note(first, f"{old}/db.img", "/datastore/vm/db/disk0.raw")
+    reader.compare(second)
+    expect(int(second.run("du -sm /datastore/vm").split()[0]) < 32, "the copies are not sparse")
+    reader.page.check_all_taken()
+
+    reader.page = Page("how-to/back-up-a-guest")
+    mount_disk(third, "/backup", "100M")
+    reader.follow("1.")
+    first.run(f"dd if=/dev/urandom of={web} bs=4k count=1 seek=9 conv=notrunc,fsync")
+    reader.follow("2.", exit_code=1)    # without systemd
+    reader.follow("3.", "4.", "5.", "Restore without")
+    note(first, web, "/datastore/vm/web-restored/disk0.raw", "/var/tmp/disk0.raw")
+    reader.compare(third)
+    expect([job["state"] for job in second.json("status")["guest_backups"]["list"]] == ["ok"], "the cluster has no result")
+    reader.follow("End the job")
+    expect("guest_backups" not in second.json("status"), "the cluster still watches the job")
+
+
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
                "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore,
-               "roll-a-guest-back": roll_back_and_clone}
+               "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)
     reader.page.check_all_taken()

@@ -1,0 +1,164 @@
+/* Which chains may go, the comparison that has to succeed first, and their deletion. */
+#include "cli/backup/private.h"
+
+#define DIFFERS 1
+
+/* --- the plan --- */
+
+static bool is_its(const struct run *r, const char *name)
+{
+	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has_config && strcmp(name, CONFIG_FILE) == 0);
+
+	for (unsigned i = 0; !is && i < r->m.n; i++) {
+		char *export = export_name(&r->m.file[i]);
+
+		is = strcmp(name, export) == 0;
+		mem_free(export);
+	}
+	return is;
+}
+
+static bool has_only_its_own(const struct history *h, const struct run *r, json_t *row)
+{
+	const int dir = dir_open(h->fd, r->dir);
+	struct names names = {0};
+	bool has = dir >= 0 && names_read(dir, &names) == 0;
+
+	for (unsigned i = 0; has && i < names.n; i++) {
+		has = is_its(r, names.entry[i]->d_name);
+		if (!has)
+			row_warn(
+				row,
+				"the chain of %s stays, since \"%s\" in it is no part of the backup; move that "
+				"away",
+				shown(h->path, r->dir), shown(names.entry[i]->d_name, NULL));
+	}
+	names_free(&names);
+	shut(dir);
+	return has;
+}
+
+/* The first run of the chain that has the oldest of those to keep. Damaged runs do not count. */
+static unsigned first_kept(const struct night *n, const struct history *h)
+{
+	const char *since = h->at[h->n - 1]->m.since;
+	uint64_t counted = 0;
+	unsigned first = h->n - 1;
+
+	for (unsigned i = h->n; i-- > 0;) {
+		const struct run *r = h->at[i];
+
+		if (r->is_known && strcmp(r->m.since, since) != 0)
+			break;
+		if (counted < n->settings->keep ||
+		    (r->is_known && r->m.time_ms + 1000 * n->settings->min_age_s > n->time_ms))
+			first = i;
+		counted += !r->fault;
+	}
+	for (unsigned i = h->n; i-- > first;)
+		while (h->at[i]->is_known && first > 0 &&
+		       strcmp(h->at[first - 1]->name, h->at[i]->m.chain) >= 0)
+			first--;
+	return first;
+}
+
+/* A run without a manifest may belong to the chain before it, so nothing from that chain on can go. */
+void expire_plan(const struct night *n, const struct history *h, json_t *row, unsigned *from, unsigned *to)
+{
+	const char *since = h->at[h->n - 1]->m.since;
+	const unsigned first = n->settings->keep ? first_kept(n, h) : 0;
+
+	for (*from = 0; *from < first && strcmp(h->at[*from]->name, since) < 0;)
+		++*from;
+	*to = *from;
+	for (unsigned i = *from; i <= first; i++) {
+		const struct run *r = h->at[i];
+
+		if (!r->is_known || strcmp(r->m.since, since) != 0)
+			break;
+		if (!r->m.parent[0])
+			*to = i;
+		if (i < first && !has_only_its_own(h, r, row))
+			break;
+	}
+}
+
+/* --- the comparison --- */
+
+static int compare_piece(void *ctx, uint64_t off, struct span bytes, uint8_t *spare)
+{
+	const int rc = read_all(*(const int *)ctx, spare, bytes.len, off);
+
+	return rc < 0 ? rc : memcmp(spare, bytes.p, bytes.len) == 0 ? 0 : DIFFERS;
+}
+
+static int compare_file(const struct history *h, const struct run *r, const struct saved *s, int fd,
+                        json_t *row)
+{
+	struct content snapshot = {.fd = fd, .size = s->size};
+	struct layers *l;
+	char *fault;
+	int rc;
+
+	fprintf(stderr, "%s: comparing it with its snapshot, before older backups go\n",
+	        shown(h->guest, s->name));
+	fault = layers_open(h, r, s, true, &l);
+	rc = fault ? DIFFERS : layers_walk(l, &snapshot, compare_piece, &fd);
+	if (rc == -EBADMSG)
+		rc = DIFFERS;
+	if (fault)
+		row_warn(row, "%s", fault);
+	else if (rc == DIFFERS)
+		row_warn(row,
+		         "the chain %s of %s does not give the content of its snapshot, so do not trust its "
+		         "runs",
+		         r->m.chain, shown(h->guest, s->name));
+	else if (rc < 0)
+		fail("cannot compare %s with its snapshot: %s", shown(h->path, s->name), call_why(rc));
+	layers_close(l);
+	mem_free(snapshot.ranges.at);
+	mem_free(fault);
+	return rc;
+}
+
+int expire_compare(const struct history *h, const int *fd, json_t *row)
+{
+	const struct run *r = h->at[h->n - 1];
+	int rc = 0;
+
+	for (unsigned i = 0; rc == 0 && i < r->m.n; i++)
+		rc = compare_file(h, r, &r->m.file[i], fd[i], row);
+	admin_put_bool(row, "compared", rc >= 0);
+	return rc;
+}
+
+/* --- the deletion --- */
+
+static int remove_run(const struct history *h, const struct run *r)
+{
+	char *part = mem_printf("%s" PART_ENDING, r->name);
+	int rc = renameat(h->fd, r->name, h->fd, part) < 0 ? -errno : dir_sync(h->fd);
+
+	if (rc == 0)
+		rc = dir_remove(h->fd, part);
+	mem_free(part);
+	return rc;
+}
+
+/* The index forgets them first, and the newest goes first: what a kill leaves can be restored. */
+bool expire_delete(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row)
+{
+	for (unsigned i = from; i < to; i++)
+		h->at[i]->is_absent = true;
+	history_note(h, false);
+	if (!target_save(n->target))
+		return false;
+	while (to-- > from) {
+		const int rc = remove_run(h, h->at[to]);
+
+		if (rc < 0)
+			return fail("cannot delete %s: %s", shown(h->path, h->at[to]->name), err_text(rc));
+		json_array_insert_new(json_object_get(row, "deleted"), 0, json_string(h->at[to]->name));
+	}
+	return true;
+}

@@ -1,0 +1,224 @@
+/* Files in places where others may have put links. */
+#include "cli/backup/private.h"
+
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#define LINKS_MAX 40
+#define READ_BYTES (1u << 20)
+
+/* --- paths --- */
+
+static bool is_trusted(const struct stat *st)
+{
+	return st->st_uid == 0 || st->st_uid == geteuid();
+}
+
+/* Whoever may write in a directory can move one of root's links there, or give it another name. */
+static int read_link(int dir, const char *name, char out[PATH_MAX])
+{
+	const int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct stat in, link;
+	int rc = 0;
+
+	memset(out, 0, PATH_MAX);
+	if (fd < 0 || fstat(fd, &link) < 0 || fstat(dir, &in) < 0 || !S_ISLNK(link.st_mode))
+		rc = -ENOTDIR;
+	else if (!is_trusted(&link) || !is_trusted(&in) ||
+	         (in.st_mode & (S_IWGRP | S_IWOTH) && !(in.st_mode & S_ISVTX)))
+		rc = -ELOOP;
+	else if (readlinkat(fd, "", out, PATH_MAX - 1) < 0)
+		rc = -errno;
+	shut(fd);
+	return rc;
+}
+
+/* Takes over `dir`, and goes on by the first part of *rest. */
+static int step(int dir, char **rest, unsigned *links)
+{
+	const size_t len = **rest == '/' ? 1 : strcspn(*rest, "/");
+	const char *behind = *rest + len + strspn(*rest + len, "/");
+	char *name = mem_printf("%.*s", (int)len, *rest), link[PATH_MAX] = "", *then;
+	int next = openat(dir, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (next < 0)
+		next = errno != ENOTDIR ? -errno : ++*links > LINKS_MAX ? -ELOOP : read_link(dir, name, link);
+	if (link[0])
+		next = dir;
+	else
+		close(dir);
+	then = mem_printf("%s%s%s", link, link[0] ? "/" : "", behind);
+	mem_free(name);
+	mem_free(*rest);
+	*rest = then;
+	return next;
+}
+
+int path_open(const char *path, char **real)
+{
+	char *rest = mem_printf("%s", path), own[32], found[PATH_MAX] = "";
+	int at = open(path[0] == '/' ? "/" : ".", O_PATH | O_CLOEXEC), fd;
+	unsigned links = 0;
+
+	at = at < 0 ? -errno : at;
+	while (at >= 0 && *rest)
+		at = step(at, &rest, &links);
+	fd = at < 0 ? at : *path ? dir_open(at, ".") : -ENOENT;
+	snprintf(own, sizeof(own), "/proc/self/fd/%d", fd);
+	if (fd >= 0 && readlink(own, found, sizeof(found) - 1) < 0) {
+		const int rc = -errno;
+
+		close(fd);
+		fd = rc;
+	}
+	*real = mem_printf("%s", fd < 0 ? path : found);
+	mem_free(rest);
+	shut(at);
+	return fd;
+}
+
+const char *path_why(int rc)
+{
+	if (rc == -ELOOP)
+		return "it leads through a symbolic link that another user may have made, or through too many; "
+		       "give the path without links";
+	return err_text(rc);
+}
+
+/* --- directories --- */
+
+int dir_open(int dir, const char *name)
+{
+	const int fd = openat(dir, name, OPEN_DIR);
+
+	return fd < 0 ? -errno : fd;
+}
+
+int dir_make(int dir, const char *name)
+{
+	return mkdirat(dir, name, 0700) < 0 && errno != EEXIST ? -errno : dir_open(dir, name);
+}
+
+int dir_remove(int dir, const char *name)
+{
+	const int fd = dir_open(dir, name);
+	struct names names = {0};
+	int rc = fd < 0 ? fd : names_read(fd, &names);
+
+	for (unsigned i = 0; i < names.n; i++)
+		if (unlinkat(fd, names.entry[i]->d_name, 0) < 0)
+			rc = -errno;
+	names_free(&names);
+	shut(fd);
+	return rc == 0 && unlinkat(dir, name, AT_REMOVEDIR) < 0 ? -errno : rc;
+}
+
+int dir_sync(int dir)
+{
+	return fsync(dir) < 0 && errno != EINVAL ? -errno : 0;
+}
+
+/* --- files --- */
+
+int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off)
+{
+	for (uint64_t done = 0; done < len;) {
+		const ssize_t n = pread(fd, to + done, len - done, (off_t)(off + done));
+
+		if (n <= 0)
+			return n < 0 ? -errno : -EIO;
+		done += (uint64_t)n;
+	}
+	return 0;
+}
+
+int write_all(int fd, const uint8_t *from, uint64_t len, uint64_t off)
+{
+	for (uint64_t done = 0; done < len;) {
+		const ssize_t n = pwrite(fd, from + done, len - done, (off_t)(off + done));
+
+		if (n <= 0)
+			return n < 0 ? -errno : -EIO;
+		done += (uint64_t)n;
+	}
+	return 0;
+}
+
+/* To open a device can have effects, so it is looked at first. */
+int plain_open(int dir, const char *name)
+{
+	struct stat st;
+	int fd;
+
+	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return -errno;
+	if (!S_ISREG(st.st_mode))
+		return -EMEDIUMTYPE;
+	fd = openat(dir, name, O_RDONLY | OPEN_FILE);
+	return fd < 0 ? -errno : fd;
+}
+
+int plain_read(int dir, const char *name, uint32_t most, struct span *out)
+{
+	const int fd = plain_open(dir, name);
+	struct stat st = {0};
+	int rc = fd<0 ? fd : fstat(fd, &st) < 0 ? -errno : st.st_size>(off_t) most ? -EFBIG : 0;
+
+	*out = (struct span){0};
+	if (rc == 0) {
+		uint8_t *bytes = mem_new((size_t)st.st_size + 1);
+
+		*out = (struct span){bytes, (uint32_t)st.st_size};
+		rc = read_all(fd, bytes, out->len, 0);
+	}
+	shut(fd);
+	return rc;
+}
+
+int plain_write(int dir, const char *name, struct span text)
+{
+	char *part = mem_printf("%s" PART_ENDING, name);
+	int fd, rc;
+
+	(void)unlinkat(dir, part, 0);
+	fd = openat(dir, part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+	rc = fd < 0 ? -errno : write_all(fd, text.p, text.len, 0);
+	if (rc == 0 && (fsync(fd) < 0 || renameat(dir, part, dir, name) < 0))
+		rc = -errno;
+	if (rc < 0)
+		(void)unlinkat(dir, part, 0);
+	shut(fd);
+	mem_free(part);
+	return rc < 0 ? rc : dir_sync(dir);
+}
+
+/* From the disk, and not from what the kernel remembers of it. */
+int plain_measure(int dir, const char *name, struct stored *out)
+{
+	const int fd = plain_open(dir, name);
+	uint8_t *bytes;
+	EVP_MD_CTX *sum;
+	ssize_t n;
+	int rc;
+
+	if (fd < 0)
+		return fd;
+	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+	bytes = mem_new(READ_BYTES);
+	sum = EVP_MD_CTX_new();
+	CHECK(sum && EVP_DigestInit_ex(sum, EVP_sha256(), NULL));
+	for (out->bytes = 0; (n = read(fd, bytes, READ_BYTES)) > 0; out->bytes += (uint64_t)n)
+		CHECK(EVP_DigestUpdate(sum, bytes, (size_t)n));
+	rc = n < 0 ? -errno : 0;
+	CHECK(EVP_DigestFinal_ex(sum, out->digest, NULL));
+	EVP_MD_CTX_free(sum);
+	mem_free(bytes);
+	close(fd);
+	return rc;
+}
+
+void span_free(struct span *s)
+{
+	mem_free((void *)s->p);
+	*s = (struct span){0};
+}

@@ -1,0 +1,466 @@
+/* One run of one guest: its snapshot, the exports, and the manifest. */
+#include "cli/backup/private.h"
+
+#include "common/wire/inventory.h"
+
+#include <time.h>
+
+#define CHAIN_RUNS_MAX 250 /* a reader has a file of each open */
+#define EARLY_MS_MAX 3600000u /* a timer does not fire at the same second every night */
+
+/* --- rows --- */
+
+json_t *guest_row(const char *name, const char *source, const char *state)
+{
+	return json_pack("{s:o, s:o, s:s, s:n, s:n, s:i, s:b, s:[], s:[], s:[], s:[], s:n}", "guest",
+	                 admin_path(name), "source", admin_path(source), "state", state, "run", "new_chain",
+	                 "data_bytes", 0, "compared", false, "deleted", "former", "lacks", "warnings", "why");
+}
+
+void row_warn(json_t *row, const char *fmt, ...)
+{
+	char text[4 * PATH_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	fail("warning: %s", text);
+	json_array_append_new(json_object_get(row, "warnings"), admin_path(text));
+}
+
+/* --- a snapshot's files --- */
+
+struct shot {
+	char name[HELD_NAME_BYTES];
+	unsigned n;
+	int fd[SNAPSHOT_FILES_MAX]; /* negative: it is not there */
+	struct facts facts[SNAPSHOT_FILES_MAX];
+};
+
+static int shot_add(struct shot *s, int dir, const char *file)
+{
+	const int fd = dir < 0 ? -1 : openat(dir, file, O_RDONLY | O_DIRECT | OPEN_FILE);
+	int rc = dir < 0 ? dir : fd < 0 ? -errno : call_facts(fd, &s->facts[s->n]);
+
+	if (rc == 0 && (!s->facts[s->n].snapshot || s->facts[s->n].damaged))
+		rc = REFUSAL(REFUSED_DAMAGED);
+	if (rc < 0)
+		shut(fd);
+	s->fd[s->n++] = rc < 0 ? -1 : fd;
+	return rc;
+}
+
+static void shot_close(struct shot *s)
+{
+	while (s->n > 0)
+		shut(s->fd[--s->n]);
+}
+
+/* --- a run --- */
+
+struct backup {
+	const struct night *night;
+	const struct place *guest;
+	struct history history;
+	const struct run *last; /* with a manifest; NULL: none */
+	struct run *run;        /* this one, the last of the history */
+	struct shot old, new;   /* both in the order of this run's files */
+	bool had_base;          /* the last run's snapshot is there */
+	json_t *row;
+};
+
+/* Behind all others, whatever the clock says. */
+static void name_run(const struct backup *b, char out[RUN_NAME_BYTES])
+{
+	const struct history *h = &b->history;
+	time_t seconds = (time_t)(b->night->time_ms / 1000);
+	struct tm tm = {0};
+
+	if (h->n > 0 && strptime(h->at[h->n - 1]->name, "%Y-%m-%dT%2H%2M%2SZ", &tm))
+		seconds = MAX(seconds, timegm(&tm) + 1);
+	if (!gmtime_r(&seconds, &tm) || !strftime(out, RUN_NAME_BYTES, "%Y-%m-%dT%H%M%SZ", &tm))
+		out[0] = '\0';
+}
+
+/* A snapshot has no write permissions. Root asks the catalog, which disturbs no writer (trap S12). */
+static uint32_t mode_of(const struct place *guest, const struct saved *s, uint32_t otherwise)
+{
+	struct last_known known;
+	struct stat st;
+
+	if (call_last_known(guest->fd, s->name, &known) == 0)
+		return known.ino == s->origin ? known.mode : otherwise;
+	if (fstatat(guest->fd, s->name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == s->origin)
+		return st.st_mode;
+	return otherwise;
+}
+
+static bool add_file(struct backup *b, int dir, const char *name)
+{
+	struct manifest *m = &b->run->m;
+	int rc = m->n == SNAPSHOT_FILES_MAX ? -E2BIG : shot_add(&b->new, dir, name);
+	const struct facts *f;
+	struct saved *s;
+	struct stat st;
+
+	if (rc == 0 && fstat(b->new.fd[m->n], &st) < 0)
+		rc = -errno;
+	if (rc < 0)
+		return fail("cannot read the snapshot of %s: %s", shown(b->guest->dir, name), call_why(rc));
+	f = &b->new.facts[m->n];
+	s = &m->file[m->n++];
+	*s = (struct saved){.size = f->size,
+	                    .ino = f->ino,
+	                    .taken_ms = f->taken_ms,
+	                    .origin = f->point.origin,
+	                    .epoch = f->point.epoch,
+	                    .mtime_s = st.st_mtime};
+	snprintf(s->name, sizeof(s->name), "%s", name);
+	s->owner = (struct owner){st.st_uid, st.st_gid, mode_of(b->guest, s, st.st_mode | S_IWUSR) & 07777};
+	return true;
+}
+
+static bool take(struct backup *b)
+{
+	struct taken t = {0};
+	bool good = snapshot_take(b->guest, held_name(b->night->mark, b->run->name, b->new.name)) == 0 &&
+	            taken_find(b->guest, b->new.name, &t);
+	const int dir = good ? place_taken(b->guest, b->new.name) : -1;
+
+	for (unsigned i = 0; good && i < t.n; i++)
+		good = add_file(b, dir, t.file[i].name);
+	taken_free(&t);
+	shut(dir);
+	return good;
+}
+
+/* --- whole, or only the changes --- */
+
+/* Whoever owns the directory may have put anything under the name of the last run's snapshot. */
+static void open_bases(struct backup *b)
+{
+	const struct manifest *m = &b->run->m;
+	struct taken t;
+	int dir;
+
+	held_name(b->last->m.mark, b->last->name, b->old.name);
+	b->had_base = taken_read(b->guest, b->old.name, &t) && t.n > 0;
+	dir = place_taken(b->guest, b->old.name);
+	for (unsigned i = 0; i < m->n; i++) {
+		bool is_there = false;
+
+		for (unsigned k = 0; k < t.n; k++)
+			is_there |= strcmp(t.file[k].name, m->file[i].name) == 0;
+		(void)shot_add(&b->old, is_there ? dir : -ENOENT, m->file[i].name);
+	}
+	taken_free(&t);
+	shut(dir);
+}
+
+static bool is_same_guest(const struct backup *b)
+{
+	bool is = b->had_base;
+
+	for (unsigned i = 0; i < b->run->m.n; i++)
+		for (unsigned k = 0; k < b->last->m.n; k++)
+			is |= b->run->m.file[i].origin == b->last->m.file[k].origin;
+	return is;
+}
+
+/* Why file `i` cannot build on `before`; NULL: it can. */
+static const char *why_not_on(struct backup *b, unsigned i, const struct saved *before)
+{
+	const uint64_t incarnation = incarnation_first_epoch(2);
+	const struct facts *old = &b->old.facts[i];
+	struct layers *l;
+	char *fault;
+
+	if (before->epoch / incarnation != b->run->m.file[i].epoch / incarnation)
+		return "catalog-restored";
+	if (old->damaged || old->before_loss)
+		return "loss-accepted";
+	if (b->old.fd[i] < 0 || old->ino != before->ino || old->taken_ms != before->taken_ms ||
+	    old->size != before->size || old->point.origin != before->origin)
+		return "no-snapshot";
+	fault = layers_open(&b->history, b->last, before, false, &l);
+	layers_close(l);
+	if (!fault)
+		return NULL;
+	row_warn(b->row, "%s", fault);
+	mem_free(fault);
+	return "damaged";
+}
+
+static bool is_due(const struct backup *b)
+{
+	const uint64_t every = 1000 * b->night->settings->full_every_s, began = b->last->m.chain_ms;
+	const uint64_t now = b->night->time_ms + MIN(every / 10, (uint64_t)EARLY_MS_MAX);
+	unsigned runs = 0;
+
+	for (const struct run *r = b->last; r; r = r->parent)
+		runs++;
+	return now < began || now - began >= every || runs >= CHAIN_RUNS_MAX;
+}
+
+/* NULL: the chain goes on. A file that is new, or has replaced another, is whole within it. */
+static const char *why_new_chain(struct backup *b)
+{
+	struct manifest *m = &b->run->m;
+	bool any = false;
+
+	if (!b->last)
+		return "first";
+	open_bases(b);
+	if (!is_same_guest(b))
+		return "first";
+	snprintf(m->since, sizeof(m->since), "%s", b->last->m.since);
+	if (b->last->fault || b->last != b->history.at[b->history.n - 2])
+		return "damaged";
+	if (is_due(b))
+		return "interval";
+	for (unsigned i = 0; i < m->n; i++) {
+		const struct saved *before = manifest_file(&b->last->m, m->file[i].name);
+		const char *why;
+
+		if (!before || before->origin != m->file[i].origin)
+			continue;
+		why = why_not_on(b, i, before);
+		if (why)
+			return why;
+		any = m->file[i].changes = true;
+	}
+	return any ? NULL : "replaced";
+}
+
+static void join_chain(struct backup *b, const char *why_new)
+{
+	struct manifest *m = &b->run->m;
+
+	json_object_set_new(b->row, "new_chain", why_new ? json_string(why_new) : json_null());
+	b->run->parent = why_new ? NULL : b->last;
+	m->chain_ms = why_new ? m->time_ms : b->last->m.chain_ms;
+	snprintf(m->parent, sizeof(m->parent), "%s", why_new ? "" : b->last->name);
+	memcpy(m->chain, why_new ? m->run : b->last->m.chain, sizeof(m->chain));
+	for (unsigned i = 0; why_new && i < m->n; i++)
+		m->file[i].changes = false;
+}
+
+/* --- writing --- */
+
+static bool write_export(struct backup *b, int dir, unsigned i)
+{
+	struct saved *s = &b->run->m.file[i];
+	char *name = export_name(s), *backing = backing_name(b->run, s);
+	char *from = place_path(b->guest, b->new.name, s->name);
+	char *to = mem_printf("%s/%s/%s", b->history.path, b->run->dir, name);
+	char *what = mem_printf("%s", shown(b->history.guest, s->name));
+	struct export_order order = {
+		what, from, to, backing, dir, b->new.fd[i], b->old.fd[i], &b->new.facts[i], &b->old.facts[i],
+		0};
+	bool good = export_write(&order);
+	const int rc = good ? plain_measure(dir, name, &s->export) : 0;
+
+	good = good && (rc == 0 || fail("cannot read %s back: %s", shown(to, NULL), err_text(rc)));
+	s->data_bytes = order.data_bytes;
+	mem_free(what);
+	mem_free(to);
+	mem_free(from);
+	mem_free(backing);
+	mem_free(name);
+	return good;
+}
+
+static bool write_files(struct backup *b, int dir)
+{
+	struct manifest *m = &b->run->m;
+	char *text;
+	int rc;
+
+	json_array_clear(m->lacks);
+	if (!lacks_of_proxmox(b->guest, dir, m))
+		return false;
+	lacks_of_directory(b->guest, m);
+	for (unsigned i = 0; i < m->n; i++)
+		if (!write_export(b, dir, i) || !lacks_of_disk(&b->history, b->run, &m->file[i]))
+			return false;
+	text = manifest_print(m);
+	rc = plain_write(dir, MANIFEST_FILE, span_of(text));
+	mem_free(text);
+	return rc == 0 ||
+	       fail("cannot write the manifest in %s: %s", shown(b->history.path, NULL), err_text(rc));
+}
+
+static bool write_run(struct backup *b, const char *why_new)
+{
+	struct history *h = &b->history;
+	struct stat st = {0};
+	bool good;
+	int dir;
+
+	join_chain(b, why_new);
+	if (h->fd < 0)
+		h->fd = dir_make(h->target->fd, h->guest);
+	dir = h->fd < 0 ? h->fd : dir_make(h->fd, b->run->dir);
+	if (dir < 0)
+		return fail("cannot make %s: %s", shown(h->path, b->run->dir), err_text(dir));
+	if (fstat(dir, &st) < 0 || st.st_mode & 077)
+		good = fail(
+			"others could read %s: its file system keeps no modes; mount that with modes of 0700 "
+			"and 0600",
+			shown(h->path, NULL));
+	else
+		good = write_files(b, dir);
+	close(dir);
+	return good;
+}
+
+/* A chain that fails the comparison is no ground to delete another, and is not built on. */
+static bool write_and_prove(struct backup *b, unsigned *from, unsigned *to)
+{
+	int rc;
+
+	if (!write_run(b, why_new_chain(b)))
+		return false;
+	expire_plan(b->night, &b->history, b->row, from, to);
+	rc = *from < *to ? expire_compare(&b->history, b->new.fd, b->row) : 0;
+	if (rc <= 0)
+		return rc == 0;
+	*to = *from;
+	rc = dir_remove(b->history.fd, b->run->dir);
+	if (rc < 0)
+		return fail("cannot delete %s: %s", shown(b->history.path, b->run->dir), err_text(rc));
+	rc = write_run(b, "damaged") ? expire_compare(&b->history, b->new.fd, b->row) : -1;
+	return rc <= 0 ? rc == 0
+	               : fail("even a whole backup of %s differs from its snapshot; check the disks of "
+	                      "the target, and this machine's memory",
+	                      shown(b->guest->dir, NULL));
+}
+
+static bool commit(struct backup *b)
+{
+	const struct history *h = &b->history;
+	int rc = renameat(h->fd, b->run->dir, h->fd, b->run->name) < 0 ? -errno : 0;
+
+	if (rc == 0)
+		memcpy(b->run->dir, b->run->name, sizeof(b->run->name));
+	rc = rc < 0 ? rc : dir_sync(h->fd);
+	rc = rc < 0 ? rc : dir_sync(h->target->fd);
+	return rc == 0 || fail("cannot complete %s: %s", shown(h->path, b->run->name), err_text(rc));
+}
+
+/* --- before and after --- */
+
+/* A run that is gone is told once. */
+static void tell_faults(struct backup *b)
+{
+	struct history *h = &b->history;
+
+	for (unsigned i = 0; i < h->n; i++)
+		if (h->at[i]->fault && !(h->at[i]->parent && h->at[i]->parent->fault))
+			row_warn(b->row, "%s%s", h->at[i]->fault,
+			         h->at[i]->is_absent
+			                 ? ""
+			                 : "; put it back, or delete that run and those that build on it");
+}
+
+static bool begin(struct backup *b, const char *source)
+{
+	struct history *h = &b->history;
+	char name[RUN_NAME_BYTES];
+	struct manifest *m;
+
+	b->last = history_last_known(h);
+	if (b->last && !is_text_of(b->last->m.source, source))
+		return fail(
+			"%s has the backups of %s, which is another directory; choose another target for %s",
+			shown(h->path, NULL), shown(json_string_value(b->last->m.source), NULL),
+			shown(b->guest->dir, NULL));
+	tell_faults(b);
+	name_run(b, name);
+	if (!is_run_name(name) || (h->n > 0 && strcmp(name, h->at[h->n - 1]->name) <= 0))
+		return fail("no name for a run in %s: the clock is wrong, or the last name there is no time",
+		            shown(h->path, NULL));
+	for (unsigned i = h->n; i-- > 0;)
+		if (h->at[i]->is_absent)
+			history_drop(h, i);
+	b->run = history_append(h, name);
+	b->run->is_known = true;
+	snprintf(b->run->dir, sizeof(b->run->dir), "%s" PART_ENDING, name);
+	m = &b->run->m;
+	m->guest = admin_path(h->guest);
+	m->source = admin_path(source);
+	m->lacks = json_array();
+	m->time_ms = b->night->time_ms;
+	m->owner = (struct owner){b->guest->st.st_uid, b->guest->st.st_gid, b->guest->st.st_mode & 07777};
+	memcpy(m->run, name, sizeof(name));
+	memcpy(m->since, name, sizeof(name));
+	memcpy(m->mark, b->night->mark, sizeof(m->mark));
+	return guest_release(b->guest, m->mark, b->last ? b->last->name : NULL);
+}
+
+static void tell_result(struct backup *b)
+{
+	const struct history *h = &b->history;
+	const struct manifest *m = &b->run->m;
+	uint64_t data = 0;
+
+	for (unsigned i = 0; i < m->n; i++)
+		data += m->file[i].data_bytes;
+	admin_put(b->row, "data_bytes", data);
+	admin_put_text(b->row, "state", "saved");
+	admin_put_text(b->row, "run", m->run);
+	json_object_set(b->row, "lacks", m->lacks);
+	for (unsigned i = 0; i < h->n && strcmp(h->at[i]->name, m->since) < 0; i++)
+		if (h->at[i]->is_known)
+			json_array_append_new(json_object_get(b->row, "former"), json_string(h->at[i]->name));
+}
+
+static void finish(struct backup *b, unsigned from, unsigned to)
+{
+	const struct manifest *m = &b->run->m;
+
+	tell_result(b);
+	if (!guest_release(b->guest, m->mark, m->run) ||
+	    (b->last && strcmp(b->last->m.mark, m->mark) != 0 && !held_remove(b->guest, b->old.name)))
+		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
+	if (!expire_delete(b->night, &b->history, from, to, b->row))
+		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
+}
+
+/* A run that got its name stays, and so does its snapshot. */
+static void give_up(struct backup *b)
+{
+	if (!b->run || strcmp(b->run->dir, b->run->name) == 0)
+		return;
+	if (b->history.fd >= 0 && dir_remove(b->history.fd, b->run->dir) == 0)
+		(void)unlinkat(b->history.target->fd, b->history.guest,
+		               AT_REMOVEDIR); /* unless it has others */
+	if (b->run->m.n > 0)
+		(void)held_remove(b->guest, b->new.name);
+}
+
+json_t *guest_back_up(const struct night *n, const struct place *guest)
+{
+	const char *name = strrchr(guest->dir, '/') + 1;
+	char *source = ctl_datastore_path(guest->dir);
+	struct backup b = {
+		.night = n, .guest = guest, .history.fd = -1, .row = guest_row(name, source, "failed")};
+	unsigned from = 0, to = 0;
+	bool good = strncmp(name, OWN_PREFIX, strlen(OWN_PREFIX)) != 0 ||
+	            fail("%s has a name that a target needs for itself; rename it", shown(guest->dir, NULL));
+
+	good = good && history_load(n->target, name, &b.history) && begin(&b, source) && take(&b) &&
+	       write_and_prove(&b, &from, &to) && commit(&b);
+	shot_close(&b.old);
+	shot_close(&b.new);
+	if (good) {
+		finish(&b, from, to);
+	} else {
+		json_object_set_new(b.row, "why", admin_path(last_failure()));
+		give_up(&b);
+	}
+	history_unload(&b.history);
+	mem_free(source);
+	return b.row;
+}

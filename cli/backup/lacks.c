@@ -1,0 +1,161 @@
+/* What belongs to a guest besides its files. A name in a disk's header is only text, and is never opened. */
+#include "cli/backup/private.h"
+#include "cli/snapshots/header.h"
+
+#include <regex.h>
+
+#define LACKS_MAX 40u
+#define HEADER_BYTES 65536u
+#define PROXMOX_DISK "^(ide|sata|scsi|virtio|efidisk|tpmstate|rootfs|mp|unused)[0-9]*: *"
+
+PRINTF(2, 3) static void lack(struct manifest *m, const char *fmt, ...)
+{
+	char text[2048];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	if (json_array_size(m->lacks) <= LACKS_MAX)
+		json_array_append_new(m->lacks,
+		                      admin_path(json_array_size(m->lacks) < LACKS_MAX ? text : "more"));
+}
+
+void lacks_of_directory(const struct place *guest, struct manifest *m)
+{
+	struct names names;
+
+	if (names_read(guest->fd, &names) == 0)
+		for (unsigned i = 0; i < names.n; i++) {
+			const struct dirent *e = names.entry[i];
+
+			if (e->d_type != DT_REG && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
+				lack(m, "%s, which is %s", shown(e->d_name, NULL),
+				     e->d_type == DT_DIR   ? "a directory"
+				     : e->d_type == DT_LNK ? "a symbolic link"
+				                           : "not a regular file");
+		}
+	names_free(&names);
+}
+
+static void lack_named(struct manifest *m, const struct saved *s, const char *kind,
+                       const struct header_name *name)
+{
+	const char *beside = name->text + (strncmp(name->text, "./", 2) == 0 ? 2 : 0);
+
+	if (name->is_there && !manifest_file(m, beside))
+		lack(m, "the %s file \"%s\" of %s, unless that is a raw disk", kind, shown(name->text, NULL),
+		     shown(s->name, NULL));
+}
+
+/* From the backup, so that nothing is read of a disk that has not changed. */
+bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s)
+{
+	const uint32_t len = (uint32_t)MIN(s->size, (uint64_t)HEADER_BYTES);
+	uint8_t *start = mem_new(HEADER_BYTES);
+	struct header inner;
+	struct layers *l;
+	char *fault = layers_open(h, r, s, false, &l);
+	const int rc = fault ? 0 : layers_read(l, 0, len, start);
+	const bool good = (!fault && rc == 0) ||
+	                  fail("cannot read the backup of %s: %s; begin a new chain with --full-every 0s",
+	                       shown(h->path, s->name), fault ? fault : err_text(rc));
+
+	header_parse((struct span){start, len}, &inner);
+	inner.backing.is_there |= inner.damaged;
+	lack_named(&r->m, s, "backing", &inner.backing);
+	lack_named(&r->m, s, "data", &inner.data_file);
+	layers_close(l);
+	mem_free(fault);
+	mem_free(start);
+	return good;
+}
+
+/* --- Proxmox VE: STORAGE/images/VMID, and STORAGE/guests/VMID.json (Copies.pm) --- */
+
+/* "STORAGE:VMID/NAME", with the template's in between for a linked clone. */
+static bool is_here(const struct manifest *m, const json_t *storages, const char *volume)
+{
+	char *storage = mem_printf("%.*s", (int)strcspn(volume, ":"), volume);
+	const char *slash = strrchr(volume, '/');
+	const bool is =
+		ctl_is(json_object_get(storages, storage), "path", ".") && slash && manifest_file(m, slash + 1);
+
+	mem_free(storage);
+	return is;
+}
+
+static void look_at_disk(struct manifest *m, const json_t *storages, const char *line, const char *value)
+{
+	const char *named = strstr(value, "file=") ? strstr(value, "file=") : strstr(value, "volume=");
+	const char *begin = named ? strchr(named, '=') + 1 : value;
+	char *volume = mem_printf("%.*s", (int)strcspn(begin, ","), begin);
+
+	if (!strstr(value, "media=cdrom") && !is_here(m, storages, volume))
+		lack(m, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
+	mem_free(volume);
+}
+
+/* Snapshots and pending changes follow in sections of their own. */
+static void look_at_config(struct manifest *m, struct span text)
+{
+	json_t *copy = json_loadb((const char *)text.p, text.len, 0, NULL);
+	char *lines = mem_printf("%s", ctl_text(copy, "config")), *rest = NULL;
+	regmatch_t match;
+	regex_t disk;
+
+	if (!*lines)
+		lack(m, "a configuration that can be read: the saved one is damaged");
+	CHECK(regcomp(&disk, PROXMOX_DISK, REG_EXTENDED) == 0);
+	for (char *line = strtok_r(lines, "\n", &rest); line && *line != '[';
+	     line = strtok_r(NULL, "\n", &rest))
+		if (regexec(&disk, line, 1, &match, 0) == 0)
+			look_at_disk(m, json_object_get(copy, "storages"), line, line + match.rm_eo);
+	regfree(&disk);
+	mem_free(lines);
+	json_decref(copy);
+}
+
+/* A configuration can name programs that root runs, so it counts only if nobody else can have written it. */
+static int read_config(const struct place *guest, const char *vmid, struct span *out)
+{
+	const int storage = dir_open(guest->fd, "../.."),
+		  dir = storage < 0 ? storage : dir_open(storage, "guests");
+	char *name = mem_printf("%s.json", vmid);
+	int rc = dir == -EACCES ? dir : -ENOTDIR;
+	struct stat st;
+
+	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_dev == guest->st.st_dev && st.st_uid == 0 &&
+	    !(st.st_mode & 077) && faccessat(dir, "cluster", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		rc = plain_read(dir, name, CONFIG_BYTES_MAX, out);
+	else if (dir < 0 && dir != -ENOENT && dir != -ELOOP)
+		rc = dir;
+	mem_free(name);
+	shut(dir);
+	shut(storage);
+	return rc;
+}
+
+bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m)
+{
+	const char *vmid = strrchr(guest->dir, '/') + 1;
+	struct span text = {0};
+	int rc = vmid[strspn(vmid, "0123456789")] ? -ENOTDIR : read_config(guest, vmid, &text);
+
+	if (rc == -ENOENT || rc == -EACCES)
+		lack(m, "its configuration of Proxmox VE, %s",
+		     rc == -ENOENT ? "which no node has saved" : "which only root can read");
+	if (rc == -ENOENT || rc == -EACCES || rc == -ENOTDIR)
+		return true;
+	if (rc == 0)
+		rc = plain_write(run_dir, CONFIG_FILE, text);
+	if (rc == 0) {
+		m->has_config = true;
+		m->config.bytes = text.len;
+		tls_digest(text, m->config.digest);
+		look_at_config(m, text);
+	}
+	span_free(&text);
+	return rc == 0 ||
+	       fail("cannot copy the saved configuration of %s: %s", shown(guest->dir, NULL), err_text(rc));
+}

@@ -1,0 +1,176 @@
+/* The commands for backups of guests. README.md has the layout of a target, and the order of a run's steps.
+ *
+ * What returns false has said why. What returns an int returns a negative errno, and is silent. So is what
+ * returns a fault: NULL, or an escaped sentence for mem_free(). */
+#pragma once
+
+#include "cli/backup/manifest.h"
+
+#define OWN_PREFIX "distcloud-backups."
+#define INDEX_FILE OWN_PREFIX "json"
+#define MANIFEST_FILE "manifest.json"
+#define CONFIG_FILE "proxmox.json"
+#define EXPORT_ENDING ".qcow2"
+#define PART_ENDING ".part"
+#define CONFIG_BYTES_MAX (16u << 20)
+
+static inline enum ctl_exit worse(enum ctl_exit a, enum ctl_exit b)
+{
+	return a > b ? a : b;
+}
+
+/* --- files_sys.c: all but path_open() take one part of a path, and follow no link --- */
+
+/* Opens a directory. It follows only links that nobody but root or the caller can have made; -ELOOP: there is
+ * another. mem_free() *real. */
+MUST_CHECK int path_open(const char *path, char **real);
+const char *path_why(int rc);
+MUST_CHECK int dir_open(int dir, const char *name);
+MUST_CHECK int dir_make(int dir, const char *name); /* for its owner alone, unless it exists; opens it */
+MUST_CHECK int dir_remove(int dir, const char *name); /* with its files, if it has nothing else */
+MUST_CHECK int dir_sync(int dir);
+MUST_CHECK int plain_open(int dir, const char *name); /* a regular file, for reading */
+MUST_CHECK int plain_read(int dir, const char *name, uint32_t most, struct span *out); /* span_free() it */
+MUST_CHECK int plain_write(int dir, const char *name, struct span text); /* replaces it, whole and durably */
+MUST_CHECK int plain_measure(int dir, const char *name, struct stored *out);
+MUST_CHECK int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off);
+MUST_CHECK int write_all(int fd, const uint8_t *from, uint64_t len, uint64_t off);
+void span_free(struct span *s);
+
+/* --- target.c --- */
+
+struct target {
+	char *path; /* absolute, and without links */
+	int fd, lock;
+	json_t *index; /* of its guests: "path", "runs", and whether it is "gone" from the datastore */
+	char *fault;   /* of the index, which is empty then */
+	bool is_new;   /* it has neither an index nor a run */
+};
+
+enum target_use { TARGET_GLANCE, TARGET_READ, TARGET_WRITE }; /* the last two wait for a writer */
+
+bool target_attach(const char *given, enum target_use use,
+                   struct target *out); /* target_detach() in any case */
+bool target_lock(struct target *t); /* before TARGET_WRITE writes anything */
+void target_detach(struct target *t);
+bool target_save(struct target *t);                               /* its index */
+json_t *target_entry(const struct target *t, const char *guest); /* in the index; NULL: none */
+/* Of all guests with a run or an entry, sorted. NULL is behind the last. */
+char **target_guests(const struct target *t);
+void guests_free(char **guests);
+/* For the commands that read: calls each() for one guest, or for all if that is NULL. */
+struct history;
+bool target_each(const struct target *t, const char *guest, void (*each)(void *ctx, const struct history *h),
+                 void *ctx);
+
+/* --- history.c: the runs of one guest --- */
+
+struct run {
+	char name[RUN_NAME_BYTES];
+	char dir[RUN_NAME_BYTES + sizeof(PART_ENDING)];
+	bool is_absent; /* only the index knows it */
+	bool is_known;  /* `m` is its manifest */
+	struct manifest m;
+	const struct run *parent;
+	char *fault; /* by manifests and the sizes of files, also those of its parents */
+};
+
+struct history {
+	const struct target *target;
+	char *guest, *path;
+	int fd;          /* of its directory; negative: there is none */
+	struct run **at; /* the oldest first */
+	unsigned n;
+};
+
+bool history_load(const struct target *t, const char *guest, struct history *out); /* history_unload() anyway */
+void history_unload(struct history *h);
+struct run *history_append(struct history *h, const char *name);
+void history_drop(struct history *h, unsigned i); /* only from memory */
+const struct run *history_last_known(const struct history *h);
+void history_note(const struct history *h, bool is_gone); /* its present runs, in the index in memory */
+char *run_fault(const struct history *h, const struct run *r, const char *file, const char *why);
+char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted);
+char *export_name(const struct saved *s); /* mem_free() both */
+char *backing_name(const struct run *r, const struct saved *s); /* NULL: it is whole */
+
+/* --- layers.c: a file of a run, read through the exports that it builds on --- */
+
+struct layers;
+
+/* Every header must name the parent of the manifest, and nothing else. `thorough`: all checksums must fit. */
+char *layers_open(const struct history *h, const struct run *r, const struct saved *s, bool thorough,
+                  struct layers **out);
+void layers_close(struct layers *l);
+MUST_CHECK int layers_read(struct layers *l, uint64_t off, uint64_t end, uint8_t *to);
+char *layer_check(const struct history *h, const struct run *r, const struct saved *s); /* one, thoroughly */
+/* Calls each() from several threads for the file's pieces, but for those that are holes both here and in
+ * `also`, which may be NULL. `spare` is as long as `bytes`. Ends at the first error, and returns it. */
+MUST_CHECK int layers_walk(struct layers *l, struct content *also,
+                           int (*each)(void *ctx, uint64_t off, struct span bytes, uint8_t *spare), void *ctx);
+
+/* --- settings.c --- */
+
+struct settings {
+	const char *dir, *to;
+	bool each;
+	uint64_t keep; /* 0: all */
+	uint64_t min_age_s, full_every_s;
+};
+
+extern const struct command_option backup_to, backup_each, backup_keep, backup_min_age, backup_full_every;
+#define SETTINGS_OPTIONS &backup_to, &backup_each, &backup_keep, &backup_min_age, &backup_full_every
+
+const char *backup_check(const struct ctl *c);
+/* What the options say, and otherwise what that job of this machine has, which may be NULL. */
+struct settings backup_settings(const struct ctl *c, const char *dir, const json_t *job);
+/* DIR, on a mount; with `each` also the datastore's root. place_close() it in any case. */
+bool source_enter(const char *given, bool each, struct place *out);
+void mark_make(const char *first, const char *second, char *out, size_t size); /* a hash of both */
+const char *machine_name(void);
+
+/* --- held.c --- */
+
+#define HELD_NAME_BYTES (sizeof("backup--") + MARK_BYTES + RUN_NAME_BYTES)
+
+char *held_name(const char *mark, const char *run, char out[HELD_NAME_BYTES]); /* returns `out` */
+bool held_remove(const struct place *guest, const char *name);
+/* Deletes its snapshots with that mark, but not that of the run `spared`, which may be NULL. */
+bool guest_release(const struct place *guest, const char *mark, const char *spared);
+bool guest_is_held(const struct place *guest, const char *mark); /* it has such a snapshot */
+
+/* --- guest.c, lacks.c, expire.c: a run --- */
+
+struct night {
+	const struct settings *settings;
+	struct target *target;
+	char mark[MARK_BYTES];
+	uint64_t time_ms; /* when it began */
+};
+
+/* Each returns its row of the command's JSON. */
+json_t *guest_back_up(const struct night *n, const struct place *guest);
+json_t *guest_row(const char *name, const char *source, const char *state);
+PRINTF(2, 3) void row_warn(json_t *row, const char *fmt, ...); /* also prints it */
+
+void lacks_of_directory(const struct place *guest, struct manifest *m);
+bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s); /* once it is exported */
+/* Copies the saved configuration, if it is a guest of Proxmox VE, and notes its disks elsewhere. */
+bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m);
+
+/* These three take a history that ends with this night's run. [*from, *to) are the runs that may go. */
+void expire_plan(const struct night *n, const struct history *h, json_t *row, unsigned *from, unsigned *to);
+/* 1: the last run differs from its snapshot, whose files are `fd`, or is damaged. Says why unless it is 0. */
+MUST_CHECK int expire_compare(const struct history *h, const int *fd, json_t *row);
+bool expire_delete(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row);
+
+/* --- jobs.c: this machine's nightly jobs, and their records in the cluster --- */
+
+/* An array of objects, which is empty for a user who may not read them. NULL, with a message: damaged. */
+json_t *jobs_load(const struct ctl *c);
+bool jobs_save(const struct ctl *c, const json_t *jobs);
+json_t *jobs_find(const json_t *jobs, const char *dir, size_t *index); /* NULL: it has none */
+/* `why` must not name the target. */
+bool record_put(const json_t *job, const char *state, unsigned guests, const char *why);
+/* -ENODATA: there was none. */
+MUST_CHECK int record_remove(const char *dir, const char *machine, json_t **was);

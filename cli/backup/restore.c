@@ -1,0 +1,315 @@
+/* backup restore. The files are written in a directory that nobody else can enter, and get their names last. */
+#include "cli/backup/private.h"
+
+#define STAGE ".restore" PART_ENDING
+
+static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
+
+struct restore {
+	const struct ctl *ctl;
+	const struct history *history;
+	const struct run *run;
+	char *path, *config; /* of the place; the name of the saved configuration there, or NULL */
+	int dir, stage;
+	bool is_new; /* the place was made for it */
+	bool unowned; /* a file has not got its owner */
+	bool good;
+};
+
+/* --- the place --- */
+
+static int make_place(struct restore *r, const char *given)
+{
+	char *parent = mem_printf("%s%s", *given == '/' ? "" : "./", given), *name, *real;
+	int in, fd, rc;
+
+	for (size_t n = strlen(parent); n > 1 && parent[n - 1] == '/';)
+		parent[--n] = '\0';
+	name = mem_printf("%s", strrchr(parent, '/') + 1);
+	strrchr(parent, '/')[1] = '\0';
+	in = path_open(parent, &real);
+	fd = in < 0 ? in : mkdirat(in, name, 0700) < 0 ? -errno : dir_open(in, name);
+	r->is_new = fd >= 0;
+	if (fd >= 0 && (rc = dir_sync(in)) < 0) {
+		close(fd);
+		fd = rc;
+	}
+	shut(in);
+	mem_free(real);
+	mem_free(name);
+	mem_free(parent);
+	return fd;
+}
+
+/* By the directory alone, since a lookup can fence a guest (trap S12). */
+static bool is_free(struct restore *r)
+{
+	struct names names;
+	const int rc = names_read(r->dir, &names);
+	bool is = rc == 0 || fail("%s: %s", shown(r->path, NULL), err_text(rc));
+
+	r->is_new &= names.n == 0; /* else somebody has put another directory there, which keeps its owner */
+	for (unsigned i = 0; is && i < names.n; i++) {
+		const char *name = names.entry[i]->d_name;
+
+		if (manifest_file(&r->run->m, name) || (r->config && strcmp(name, r->config) == 0))
+			is = fail("nothing is restored, since %s exists; choose another directory",
+			          shown(r->path, name));
+	}
+	names_free(&names);
+	return is;
+}
+
+static bool is_ours(int dir)
+{
+	struct stat st;
+
+	return fstat(dir, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & 077);
+}
+
+/* What an interrupted restore has left goes. */
+static bool open_stage(struct restore *r)
+{
+	int fd = dir_open(r->dir, STAGE);
+
+	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK) {
+		close(fd);
+		return fail("another restore is writing in %s", shown(r->path, NULL));
+	}
+	if (fd >= 0 && is_ours(fd) && dir_remove(r->dir, STAGE) < 0)
+		fail("cannot delete %s", shown(r->path, STAGE));
+	shut(fd);
+	fd = mkdirat(r->dir, STAGE, 0700) < 0 ? -errno : dir_open(r->dir, STAGE);
+	if (fd >= 0 && !is_ours(fd)) {
+		close(fd);
+		return fail("%s is not yours alone; restore to a file system that keeps owners and modes",
+		            shown(r->path, STAGE));
+	}
+	if (fd >= 0)
+		(void)flock(fd, LOCK_EX | LOCK_NB);
+	r->stage = fd;
+	return fd >= 0 || fail("cannot make %s: %s", shown(r->path, STAGE), err_text(fd));
+}
+
+static bool open_place(struct restore *r)
+{
+	const char *given = ctl_value(r->ctl, &option_to);
+
+	r->dir = path_open(given, &r->path);
+	if (r->dir == -ENOENT)
+		r->dir = make_place(r, given);
+	if (r->dir < 0)
+		return fail("%s: %s", shown(given, NULL), path_why(r->dir));
+	return is_free(r) && open_stage(r);
+}
+
+/* --- the files --- */
+
+/* A user who is not root keeps them, and gives its own group no rights that were another's. */
+static int give(struct restore *r, int fd, const struct owner *o)
+{
+	mode_t mode = o->mode & 0777;
+
+	if (fchown(fd, o->uid, o->gid) < 0) {
+		if (errno != EPERM && errno != EINVAL)
+			return -errno;
+		r->unowned = true;
+		mode &= ~(mode_t)S_IRWXG;
+	}
+	return fchmod(fd, mode) < 0 ? -errno : 0;
+}
+
+static bool is_zeros(const uint8_t *p, size_t len)
+{
+	return p[0] == 0 && memcmp(p, p + 1, len - 1) == 0;
+}
+
+static int write_piece(void *ctx, uint64_t off, struct span bytes, uint8_t *spare UNUSED)
+{
+	uint32_t from = 0;
+	int rc = 0;
+
+	for (uint32_t at = 0; rc == 0 && from < bytes.len; at += PAGE_BYTES) {
+		if (at < bytes.len && !is_zeros(bytes.p + at, MIN(bytes.len - at, (uint32_t)PAGE_BYTES)))
+			continue;
+		rc = write_all(*(const int *)ctx, bytes.p + from, MIN(at, bytes.len) - from, off + from);
+		from = at + PAGE_BYTES;
+	}
+	return rc;
+}
+
+static int write_file(struct restore *r, const struct saved *s, struct layers *l)
+{
+	const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = s->mtime_s}};
+	int fd = openat(r->stage, s->name, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+	int rc = fd < 0 || ftruncate(fd, (off_t)s->size) < 0 ? -errno : layers_walk(l, NULL, write_piece, &fd);
+
+	if (rc == 0 && (fdatasync(fd) < 0 || futimens(fd, times) < 0))
+		rc = -errno;
+	rc = rc < 0 ? rc : give(r, fd, &s->owner);
+	if (rc == 0 && fsync(fd) < 0)
+		rc = -errno;
+	shut(fd);
+	return rc;
+}
+
+static bool refuse(char *fault)
+{
+	fail("nothing is restored: %s; distcloud backup verify says which runs are whole", fault);
+	mem_free(fault);
+	return false;
+}
+
+static bool restore_file(struct restore *r, const struct saved *s)
+{
+	struct layers *l;
+	char *fault;
+	int rc;
+
+	fprintf(stderr, "%s: checking and restoring %s\n", shown(r->history->guest, s->name),
+	        ctl_size_text(s->size));
+	fault = layers_open(r->history, r->run, s, true, &l);
+	rc = fault ? 0 : write_file(r, s, l);
+	layers_close(l);
+	if (rc == -EBADMSG)
+		fault = run_fault(r->history, r->run, NULL,
+		                  "has an export with damaged tables, or builds on one");
+	if (fault)
+		return refuse(fault);
+	return rc == 0 || fail("nothing is restored: %s: %s", shown(r->path, s->name), err_text(rc));
+}
+
+static bool restore_config(const struct restore *r)
+{
+	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config);
+	struct span text = {0};
+	int dir, fd, rc;
+
+	if (fault)
+		return refuse(fault);
+	dir = dir_open(r->history->fd, r->run->dir);
+	rc = dir < 0 ? dir : plain_read(dir, CONFIG_FILE, CONFIG_BYTES_MAX, &text);
+	fd = rc < 0 ? -1 : openat(r->stage, r->config, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+	rc = rc < 0 ? rc : fd < 0 ? -errno : write_all(fd, text.p, text.len, 0);
+	if (rc == 0 && fsync(fd) < 0)
+		rc = -errno;
+	span_free(&text);
+	shut(fd);
+	shut(dir);
+	return rc == 0 || fail("nothing is restored: %s: %s", shown(r->path, r->config), err_text(rc));
+}
+
+/* NFS and some others rename only without flags. */
+static bool give_name(const struct restore *r, const char *name)
+{
+	return renameat2(r->stage, name, r->dir, name, RENAME_NOREPLACE) == 0 ||
+	       (errno == EINVAL && linkat(r->stage, name, r->dir, name, 0) == 0) ||
+	       fail("the restore is incomplete: %s: %s", shown(r->path, name), err_text(-errno));
+}
+
+static bool restore_files(struct restore *r)
+{
+	const struct manifest *m = &r->run->m;
+	bool good = !r->config || restore_config(r);
+	int rc;
+
+	work_if_interrupted("repeat the command, which deletes %s, or delete that", shown(r->path, STAGE));
+	for (unsigned i = 0; good && i < m->n; i++)
+		good = restore_file(r, &m->file[i]);
+	for (unsigned i = 0; good && i < m->n; i++)
+		good = give_name(r, m->file[i].name);
+	good = good && (!r->config || give_name(r, r->config));
+	work_is_over();
+	rc = dir_remove(r->dir, STAGE);
+	if (rc == 0 && good && r->is_new)
+		rc = give(r, r->dir, &m->owner);
+	rc = rc < 0 ? rc : dir_sync(r->dir);
+	return good && (rc == 0 || fail("%s: %s", shown(r->path, NULL), err_text(rc)));
+}
+
+/* --- the command --- */
+
+static bool report(const struct restore *r)
+{
+	const struct manifest *m = &r->run->m;
+	json_t *files = json_array(), *o, *lack;
+	bool good = true;
+	size_t i;
+
+	for (i = 0; i < m->n; i++)
+		json_array_append_new(files, admin_path(m->file[i].name));
+	o = json_pack("{s:O, s:s, s:I, s:o, s:o, s:o, s:O}", "guest", m->guest, "run", m->run, "time_ms",
+	              (json_int_t)m->time_ms, "path", admin_path(r->path), "files", files, "proxmox",
+	              r->config ? admin_path(r->config) : json_null(), "lacks", m->lacks);
+	json_array_foreach(m->lacks, i, lack)
+		fail("notice: this backup is incomplete: it lacks %s", shown(json_string_value(lack), NULL));
+	if (r->unowned)
+		fail("notice: the files are yours, since only root can give them their owners");
+	if (r->ctl->json)
+		good = ctl_print_json(o) == CTL_OK;
+	else
+		printf("%s has %u file%s of %s, as of %s\n", shown(r->path, NULL), m->n, m->n == 1 ? "" : "s",
+		       shown(r->history->guest, NULL), time_text(m->time_ms));
+	if (!r->ctl->json && r->config)
+		printf("its configuration of Proxmox VE is in %s\n", shown(r->path, r->config));
+	json_decref(o);
+	return good;
+}
+
+static void restore_guest(void *ctx, const struct history *h)
+{
+	struct restore *r = ctx;
+	const char *wanted = r->ctl->arguments[2] ? r->ctl->arguments[2] : "";
+
+	r->history = h;
+	for (unsigned i = 0; i < h->n; i++)
+		if (strncmp(h->at[i]->name, wanted, strlen(wanted)) == 0)
+			r->run = h->at[i];
+	if (!r->run) {
+		fail("%s has no run \"%s\"; distcloud backup list names them", shown(h->path, NULL),
+		     shown(wanted, NULL));
+		return;
+	}
+	if (!r->run->is_known) {
+		refuse(mem_printf("%s", r->run->fault));
+		return;
+	}
+	if (r->run->m.has_config)
+		r->config = mem_printf("%.200s.json", h->guest);
+	for (unsigned n = 1; r->config && manifest_file(&r->run->m, r->config); n++) {
+		mem_free(r->config);
+		r->config = mem_printf("%.200s.%u.json", h->guest, n);
+	}
+	r->good = open_place(r) && restore_files(r) && report(r);
+}
+
+static enum ctl_exit run(struct ctl *c, const char *given)
+{
+	struct restore r = {.ctl = c, .dir = -1, .stage = -1};
+	struct target t;
+
+	if (target_attach(given, TARGET_GLANCE, &t))
+		(void)target_each(&t, c->arguments[1], restore_guest, &r);
+	shut(r.stage);
+	shut(r.dir);
+	mem_free(r.config);
+	mem_free(r.path);
+	target_detach(&t);
+	return r.good ? CTL_OK : CTL_FAILED;
+}
+
+const struct command command_backup_restore = {
+	.words = "backup restore",
+	.operands = "DIRECTORY GUEST",
+	.summary = "a guest's files of one night",
+	.help = "usage: distcloud backup restore --to DIRECTORY DIRECTORY GUEST [RUN]\n\n"
+		"Writes the files that a target has of GUEST into the directory of --to, which it may\n"
+		"make. They are sparse, with their owners and modes, but no setuid or setgid bit. It checks\n"
+		"them first, overwrites nothing, and needs no cluster. It takes the last run whose name\n"
+		"begins with RUN, such as 2031-03-05, or the last of all.\n",
+	.arguments_min = 2,
+	.arguments_max = 3,
+	.options = OPTIONS(&option_to),
+	.flags = COMMAND_LOCAL,
+	.run = run,
+};

@@ -1,0 +1,268 @@
+/* backup schedule and backup unschedule. A machine has one timer, which runs all its jobs in turn. */
+#include "cli/backup/private.h"
+
+#define TIMER "distcloud-backup.timer"
+#define TIMER_DIR SYSTEM_UNITS_DIR "/" TIMER ".d"
+#define TIMER_TIME TIMER_DIR "/when.conf"
+#define DAY_S (24 * 3600)
+
+static const struct command_option option_at = {.name = "at", .has_value = true};
+static const struct command_option option_machine = {.name = "machine", .has_value = true};
+
+/* --- the timer --- */
+
+static bool has_timers(const struct ctl *c)
+{
+	return timers_are_possible() && services_by_systemd(c->config_path);
+}
+
+static bool timer_install(const char *at)
+{
+	const char *const reload[] = {"systemctl", "daemon-reload", NULL};
+	char text[128];
+	const int len = snprintf(text, sizeof(text),
+	                         "# Written by distcloud backup schedule.\n[Timer]\n"
+	                         "OnCalendar=\nOnCalendar=%s\n",
+	                         at ? at : "");
+
+	return (!at || (files_make_dir(TIMER_DIR, 0755) && files_write(TIMER_TIME, text, (size_t)len, 0644) &&
+	                services_run(reload) == 0)) &&
+	       timer_switch("enable", TIMER);
+}
+
+static bool timer_uninstall(void)
+{
+	if (!timer_switch("disable", TIMER))
+		return false;
+	files_remove(TIMER_DIR, NULL);
+	return true;
+}
+
+/* --- snapshots that no run will need --- */
+
+/* Of a job or a record. A directory that is gone has none. */
+static bool release(const char *dir, const json_t *job)
+{
+	const char *mark = ctl_text(job, "mark");
+	struct place top = {.given = dir};
+	struct names names = {0};
+	bool good = true;
+
+	top.fd = path_open(dir, &top.dir);
+	if (top.fd >= 0 && is_mark(mark) && ctl_is_on_mount(top.dir) && fstat(top.fd, &top.st) == 0)
+		good = json_is_true(json_object_get(job, "each")) ? guests_read(&top, &names)
+		                                                  : guest_release(&top, mark, NULL);
+	for (unsigned i = 0; i < names.n; i++) {
+		struct place guest;
+
+		if (guest_open(&top, names.entry[i]->d_name, &guest) == 0)
+			good &= guest_release(&guest, mark, NULL);
+		place_close(&guest);
+	}
+	names_free(&names);
+	place_close(&top);
+	return good;
+}
+
+static bool is_root(void)
+{
+	return geteuid() == 0 ||
+	       fail("only root has nightly jobs; let your own timer call distcloud backup run");
+}
+
+/* --- schedule --- */
+
+static json_t *job_new(const struct settings *s, const struct place *source, const struct target *t,
+                       const json_t *old)
+{
+	const char *machine = old ? ctl_text(old, "machine") : machine_name();
+	char *path = ctl_datastore_path(source->dir), mark[MARK_BYTES];
+	json_t *job;
+
+	mark_make(machine, t->path, mark, sizeof(mark));
+	job = json_pack("{s:s, s:s, s:b, s:s, s:I, s:I, s:I, s:s, s:s}", "path", source->dir, "source", path,
+	                "each", s->each, "target", t->path, "keep", (json_int_t)s->keep, "min_age_s",
+	                (json_int_t)s->min_age_s, "full_every_s", (json_int_t)s->full_every_s, "machine",
+	                machine, "mark", mark);
+	if (!job)
+		fail("the paths of a job have to be UTF-8");
+	mem_free(path);
+	return job;
+}
+
+/* The record comes first, so that no job runs unwatched. A warning stays until a run succeeds. */
+static bool store(const struct ctl *c, json_t *jobs, json_t *job)
+{
+	size_t index = 0;
+	const json_t *old = jobs_find(jobs, ctl_text(job, "path"), &index);
+	const bool goes_on = old && json_equal(json_object_get(old, "mark"), json_object_get(job, "mark")) &&
+	                     json_equal(json_object_get(old, "each"), json_object_get(job, "each"));
+
+	if (!goes_on && !record_put(job, "scheduled", 0, ""))
+		return false;
+	if (old && !goes_on)
+		(void)release(ctl_text(old, "path"), old);
+	if (old)
+		json_array_set(jobs, index, job);
+	else
+		json_array_append(jobs, job);
+	return jobs_save(c, jobs);
+}
+
+static enum ctl_exit start(const struct ctl *c, json_t *job)
+{
+	const bool timed = has_timers(c) && timer_install(ctl_value(c, &option_at));
+	char age[TIME_TEXT_BYTES], full[TIME_TEXT_BYTES];
+
+	json_object_set_new(job, "timer", timed ? json_string(TIMER) : json_null());
+	if (c->json)
+		(void)ctl_print_json(job);
+	else
+		printf("%s%s is backed up to %s every night%s\nit keeps %" PRIu64
+		       " runs and all of the last %s, "
+		       "and begins a new chain every %s\n",
+		       json_is_true(json_object_get(job, "each")) ? "each guest in " : "",
+		       shown(ctl_text(job, "path"), NULL), shown(ctl_text(job, "target"), NULL),
+		       timed ? ", by " TIMER : "", ctl_number(job, "keep"),
+		       time_format((nsec_t)ctl_number(job, "min_age_s") * NSEC_SEC, age),
+		       time_format((nsec_t)ctl_number(job, "full_every_s") * NSEC_SEC, full));
+	if (!timed)
+		fail("no timer runs it yet, since that needs systemd and the usual configuration file: "
+		     "let cron call distcloud backup run every night");
+	return timed ? CTL_OK : CTL_DEGRADED;
+}
+
+static enum ctl_exit run_schedule(struct ctl *c, const char *dir)
+{
+	struct settings s = backup_settings(c, dir, NULL);
+	json_t *jobs = is_root() ? jobs_load(c) : NULL, *job = NULL;
+	struct target t = {.fd = -1, .lock = -1};
+	struct place source = {.fd = -1};
+	enum ctl_exit code = CTL_FAILED;
+	size_t index;
+
+	if (!ctl_has(c, &backup_min_age))
+		s.min_age_s = (s.keep - 1) * DAY_S;
+	if (jobs && source_enter(dir, s.each, &source) && (s.each || snapshot_is_possible(&source)) &&
+	    target_attach(s.to, TARGET_WRITE, &t) && (!t.is_new || (target_lock(&t) && target_save(&t))))
+		job = job_new(&s, &source, &t, jobs_find(jobs, source.dir, &index));
+	if (job && store(c, jobs, job))
+		code = start(c, job);
+	json_decref(job);
+	json_decref(jobs);
+	target_detach(&t);
+	place_close(&source);
+	return code;
+}
+
+static const char *check_schedule(const struct ctl *c)
+{
+	const char *at = ctl_value(c, &option_at);
+	char hour[3], minute[3];
+	int len = 0;
+
+	if (!ctl_has(c, &backup_to))
+		return "--to is missing";
+	if (!ctl_has(c, &backup_keep))
+		return "--keep is missing";
+	if (at && (sscanf(at, "%2[0-9]:%2[0-9]%n", hour, minute, &len) != 2 || at[len] || !minute[1] ||
+	           strcmp(minute, "59") > 0 || (hour[1] && strcmp(hour, "23") > 0)))
+		return "--at takes a time of day such as 01:30";
+	return backup_check(c);
+}
+
+/* --- unschedule --- */
+
+/* The job goes first: that works without a cluster. */
+static bool end_job(const struct ctl *c, json_t *jobs, size_t index)
+{
+	json_array_remove(jobs, index);
+	return jobs_save(c, jobs) && (json_array_size(jobs) > 0 || !has_timers(c) || timer_uninstall());
+}
+
+static bool end_record(const char *dir, const char *machine, bool had_job)
+{
+	json_t *was;
+	const int rc = record_remove(dir, machine, &was);
+	bool good = rc == 0 || (rc == -ENODATA && had_job);
+
+	if (rc == -ENODATA && !good)
+		fail("%s has no job for %s; distcloud --json status lists all, and --machine takes another's",
+		     shown(machine, NULL), shown(dir, NULL));
+	else if (!good)
+		fail("the cluster goes on watching the job: %s; repeat this, or run it with --machine %s "
+		     "on another machine",
+		     rc == -ENODEV ? "that path is on no mount of a datastore" : err_text(rc),
+		     shown(machine, NULL));
+	good = good && release(dir, was);
+	json_decref(was);
+	return good;
+}
+
+static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
+{
+	json_t *jobs = is_root() ? jobs_load(c) : NULL, *job, *ended;
+	const char *machine = ctl_value(c, &option_machine);
+	char *real, *dir;
+	size_t index = 0;
+	bool good;
+
+	if (!jobs)
+		return CTL_FAILED;
+	shut(path_open(given, &real));
+	job = jobs_find(jobs, real, &index);
+	job = job && (!machine || ctl_is(job, "machine", machine)) ? json_incref(job) : NULL;
+	machine = job ? ctl_text(job, "machine") : machine ? machine : machine_name();
+	dir = job ? NULL : ctl_path_on_mount(real); /* as status names it */
+	dir = dir ? dir : mem_printf("%s", job ? ctl_text(job, "path") : real);
+	good = (!job || end_job(c, jobs, index)) && end_record(dir, machine, job);
+	ended = json_pack("{s:o, s:o}", "path", admin_path(dir), "machine", admin_path(machine));
+	if (good && c->json)
+		good = ctl_print_json(ended) == CTL_OK;
+	else if (good)
+		printf("%s no longer backs up %s; the backups stay\n", shown(machine, NULL), shown(dir, NULL));
+	json_decref(ended);
+	json_decref(job);
+	json_decref(jobs);
+	mem_free(dir);
+	mem_free(real);
+	return good ? CTL_OK : CTL_FAILED;
+}
+
+static const char schedule_help[] =
+	"usage: distcloud backup schedule [--each] [--min-age TIME] [--full-every TIME] [--at HH:MM]\n"
+	"                                 --keep NUMBER --to DIRECTORY PATH\n\n"
+	"Lets a systemd timer on this machine call distcloud backup run every night, with these options. It\n"
+	"replaces this machine's job for PATH. Only this machine knows the target and the retention. The\n"
+	"cluster learns each result: a job that fails, or has none for 36 hours, is a warning in distcloud\n"
+	"status. Exit code 1 if no timer could be started.\n\n"
+	"  --min-age TIME      default: as far back as NUMBER nightly runs reach\n"
+	"  --at HH:MM          for all jobs of this machine, in its time; at first 01:00\n";
+
+const struct command command_backup_schedule = {
+	.words = "backup schedule",
+	.operands = "PATH",
+	.summary = "do that every night, from this machine",
+	.help = schedule_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(SETTINGS_OPTIONS, &option_at),
+	.flags = COMMAND_LOCAL,
+	.check = check_schedule,
+	.run = run_schedule,
+};
+
+const struct command command_backup_unschedule = {
+	.words = "backup unschedule",
+	.operands = "PATH",
+	.summary = "end that",
+	.help = "usage: distcloud backup unschedule [--machine NAME] PATH\n\n"
+		"Ends this machine's job for PATH and its warnings, and deletes the snapshots that it\n"
+		"keeps for its next run. The backups stay. With --machine it does that for a machine that is\n"
+		"gone; if that one returns, its job goes on.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_machine),
+	.flags = COMMAND_LOCAL,
+	.run = run_unschedule,
+};

@@ -1,0 +1,109 @@
+/* What backup run and backup schedule both take: the directory, the target, and the retention. */
+#include "cli/backup/private.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#define KEEP_MAX 10000
+#define FULL_EVERY_S (7 * 24 * 3600)
+
+const struct command_option backup_to = {.name = "to", .has_value = true};
+const struct command_option backup_each = {.name = "each"};
+const struct command_option backup_keep = {.name = "keep", .has_value = true};
+const struct command_option backup_min_age = {.name = "min-age", .has_value = true};
+const struct command_option backup_full_every = {.name = "full-every", .has_value = true};
+
+/* These two leave *out as it is if the option is not given. False: it is wrong. */
+static bool keep_given(const struct ctl *c, uint64_t *out)
+{
+	const char *text = ctl_value(c, &backup_keep);
+	char *end = NULL;
+
+	if (!text)
+		return true;
+	*out = isdigit((unsigned char)*text) ? strtoull(text, &end, 10) : 0;
+	return *out > 0 && *out <= KEEP_MAX && !*end;
+}
+
+static bool seconds_given(const struct ctl *c, const struct command_option *option, uint64_t *out)
+{
+	nsec_t time;
+
+	if (!ctl_has(c, option))
+		return true;
+	if (!time_parse(ctl_value(c, option), &time))
+		return false;
+	*out = (uint64_t)(time / NSEC_SEC);
+	return true;
+}
+
+const char *backup_check(const struct ctl *c)
+{
+	uint64_t n;
+
+	if (!keep_given(c, &n))
+		return "--keep takes a number of runs from 1 to 10000";
+	if (!seconds_given(c, &backup_min_age, &n))
+		return "--min-age takes a time " TIME_EXAMPLES;
+	return seconds_given(c, &backup_full_every, &n) ? NULL : "--full-every takes a time " TIME_EXAMPLES;
+}
+
+struct settings backup_settings(const struct ctl *c, const char *dir, const json_t *job)
+{
+	struct settings s = {dir,
+	                     ctl_has(c, &backup_to) ? ctl_value(c, &backup_to) : ctl_text(job, "target"),
+	                     ctl_has(c, &backup_each) || json_is_true(json_object_get(job, "each")),
+	                     ctl_number(job, "keep"),
+	                     ctl_number(job, "min_age_s"),
+	                     job ? ctl_number(job, "full_every_s") : FULL_EVERY_S};
+
+	CHECK(keep_given(c, &s.keep) && seconds_given(c, &backup_min_age, &s.min_age_s) &&
+	      seconds_given(c, &backup_full_every, &s.full_every_s));
+	return s;
+}
+
+bool source_enter(const char *given, bool each, struct place *out)
+{
+	char *mount;
+	bool is_top;
+	int rc;
+
+	*out = (struct place){.given = given};
+	out->fd = path_open(given, &out->dir);
+	if (out->fd < 0)
+		return fail("%s: %s%s", shown(given, NULL), path_why(out->fd),
+		            out->fd == -ENOTDIR ? "; a backup takes a guest's directory" : "");
+	if (!ctl_is_on_mount(out->dir))
+		return fail(
+			"%s is not on a FUSE mount of a datastore; run this on a machine that has one, with a "
+			"path below it",
+			shown(given, NULL));
+	rc = fstat(out->fd, &out->st) < 0 ? -errno : call_level(out->fd);
+	if (rc < 0)
+		return fail("no backup of %s: %s", shown(given, NULL), call_why(rc));
+	mount = ctl_mount_of(out->dir);
+	is_top = mount && strcmp(mount, out->dir) == 0;
+	mem_free(mount);
+	return each || !is_top ||
+	       fail("%s is a whole datastore; name a guest's directory, or add --each", shown(given, NULL));
+}
+
+void mark_make(const char *first, const char *second, char *out, size_t size)
+{
+	char *both = mem_printf("%s\n%s", first, second);
+	uint8_t digest[TLS_DIGEST_BYTES];
+
+	tls_digest(span_of(both), digest);
+	for (size_t i = 0; 2 * i + 2 < size; i++)
+		snprintf(out + 2 * i, 3, "%02x", digest[i]);
+	mem_free(both);
+}
+
+const char *machine_name(void)
+{
+	static char name[HOST_NAME_MAX + 1];
+
+	(void)gethostname(name, sizeof(name) - 1);
+	name[strcspn(name, ".")] = '\0';
+	return name;
+}

@@ -1,0 +1,242 @@
+/* The directory of the backups, and its index. The index only says what has to be there: a run counts once its
+ * directory has its name. */
+#include "cli/backup/private.h"
+
+#include <mntent.h>
+#include <stdlib.h>
+
+#define LOCK_FILE OWN_PREFIX "lock"
+#define INDEX_BYTES_MAX (64u << 20)
+
+/* --- the index --- */
+
+static const char *entry_name(const json_t *entry, char out[NAME_MAX + 1])
+{
+	const char *name = admin_get_path(entry, out, NAME_MAX + 1);
+
+	return is_plain_name(name) ? name : NULL;
+}
+
+static bool is_index(const json_t *guests)
+{
+	bool good = json_is_array(guests);
+	char name[NAME_MAX + 1];
+	const json_t *entry, *run;
+	size_t i, k;
+
+	json_array_foreach(guests, i, entry) {
+		good = good && entry_name(entry, name);
+		json_array_foreach(json_object_get(entry, "runs"), k, run)
+			good = good && json_is_string(run) && is_run_name(json_string_value(run));
+	}
+	return good;
+}
+
+static void load_index(struct target *t)
+{
+	struct span text;
+	const int rc = plain_read(t->fd, INDEX_FILE, INDEX_BYTES_MAX, &text);
+	json_t *content = NULL;
+	const char *why = rc == -ENOENT ? "is missing" : rc < 0 ? "cannot be read: " : unseal(text, &content);
+
+	if (!why && !is_index(json_object_get(content, "guests")))
+		why = "has a wrong or missing field";
+	json_decref(t->index);
+	mem_free(t->fault);
+	t->index = why ? json_array() : json_incref(json_object_get(content, "guests"));
+	t->fault = NULL;
+	t->is_new = false;
+	if (rc == -ENOENT) {
+		char **guests = target_guests(t);
+
+		t->is_new = !guests[0];
+		guests_free(guests);
+	}
+	if (why && !t->is_new)
+		t->fault = mem_printf("%s %s%s", shown(t->path, INDEX_FILE), why,
+		                      rc < 0 && rc != -ENOENT ? err_text(rc) : "");
+	json_decref(content);
+	span_free(&text);
+}
+
+bool target_save(struct target *t)
+{
+	json_t *content = json_pack("{s:O}", "guests", t->index);
+	char *text = seal(content);
+	const int rc = plain_write(t->fd, INDEX_FILE, span_of(text));
+
+	mem_free(text);
+	json_decref(content);
+	return rc == 0 || fail("cannot write %s: %s", shown(t->path, INDEX_FILE), err_text(rc));
+}
+
+json_t *target_entry(const struct target *t, const char *guest)
+{
+	char name[NAME_MAX + 1];
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach(t->index, i, entry)
+		if (strcmp(entry_name(entry, name), guest) == 0)
+			return entry;
+	return NULL;
+}
+
+/* --- its guests --- */
+
+/* Also one that is not complete. */
+static bool has_runs(int dir, const char *guest)
+{
+	const int fd = dir_open(dir, guest);
+	struct names names = {0};
+	bool has = false;
+
+	if (fd >= 0 && names_read(fd, &names) == 0)
+		for (unsigned i = 0; i < names.n; i++)
+			has |= is_run_name(names.entry[i]->d_name) ||
+			       is_run_with(names.entry[i]->d_name, PART_ENDING);
+	names_free(&names);
+	shut(fd);
+	return has;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+char **target_guests(const struct target *t)
+{
+	struct names names;
+	const int rc = names_read(t->fd, &names);
+	char **guests = mem_new_array(names.n + json_array_size(t->index) + 1, sizeof(*guests));
+	char name[NAME_MAX + 1];
+	const json_t *entry;
+	size_t n = 0, i;
+
+	json_array_foreach(t->index, i, entry)
+		guests[n++] = mem_printf("%s", entry_name(entry, name));
+	for (i = 0; rc == 0 && i < names.n; i++)
+		if (!target_entry(t, names.entry[i]->d_name) && has_runs(t->fd, names.entry[i]->d_name))
+			guests[n++] = mem_printf("%s", names.entry[i]->d_name);
+	qsort(guests, n, sizeof(*guests), by_name);
+	names_free(&names);
+	return guests;
+}
+
+void guests_free(char **guests)
+{
+	for (char **one = guests; *one; one++)
+		mem_free(*one);
+	mem_free(guests);
+}
+
+bool target_each(const struct target *t, const char *guest, void (*each)(void *ctx, const struct history *h),
+                 void *ctx)
+{
+	char **guests = target_guests(t);
+	bool good = true, found = !guest;
+
+	for (char **one = guests; *one; one++) {
+		struct history h;
+
+		if (guest && strcmp(*one, guest) != 0)
+			continue;
+		found = true;
+		if (history_load(t, *one, &h))
+			each(ctx, &h);
+		else
+			good = false;
+		history_unload(&h);
+	}
+	guests_free(guests);
+	return found ? good
+	             : fail("%s has no backup of a guest called \"%s\"; distcloud backup list names them",
+	                    shown(t->path, NULL), shown(guest, NULL));
+}
+
+/* --- opening --- */
+
+/* The length of the longest mount point in that table that has the path. */
+static size_t mount_length(const char *table, const char *path)
+{
+	FILE *f = setmntent(table, "r");
+	const struct mntent *m;
+	size_t longest = 0;
+
+	while (f && (m = getmntent(f))) {
+		char real[PATH_MAX];
+		size_t n = strlen(m->mnt_dir);
+
+		while (n > 1 && m->mnt_dir[n - 1] == '/')
+			n--;
+		snprintf(real, sizeof(real), "%.*s/", (int)n, m->mnt_dir);
+		if (strncmp(path, real, n + 1) == 0 || (strncmp(path, real, n) == 0 && !path[n]))
+			longest = MAX(longest, n);
+	}
+	if (f)
+		endmntent(f);
+	return longest;
+}
+
+static bool is_fit(const struct target *t)
+{
+	if (ctl_is_on_mount(t->path))
+		return fail(
+			"%s is on the datastore, and would be lost with it; choose a directory on other disks",
+			shown(t->path, NULL));
+	return mount_length("/etc/fstab", t->path) <= mount_length("/proc/self/mounts", t->path) ||
+	       fail("%s belongs on a file system of /etc/fstab that is not mounted; mount it",
+	            shown(t->path, NULL));
+}
+
+static int lock(struct target *t, int flags, int how)
+{
+	t->lock = openat(t->fd, LOCK_FILE, flags | OPEN_FILE, 0600);
+	if (t->lock < 0)
+		return -errno;
+	if (flock(t->lock, how | LOCK_NB) == 0)
+		return 0;
+	if (errno != EWOULDBLOCK)
+		return -errno;
+	fprintf(stderr, "distcloud: waiting for another command in %s\n", shown(t->path, NULL));
+	return flock(t->lock, how) < 0 ? -errno : 0;
+}
+
+bool target_lock(struct target *t)
+{
+	const int rc = lock(t, O_RDWR | O_CREAT, LOCK_EX);
+
+	if (rc < 0)
+		return fail("cannot lock %s: %s", shown(t->path, LOCK_FILE), err_text(rc));
+	load_index(t);
+	return true;
+}
+
+bool target_attach(const char *given, enum target_use use, struct target *out)
+{
+	*out = (struct target){.lock = -1};
+	out->fd = path_open(given, &out->path);
+	if (out->fd < 0)
+		return fail("%s: %s%s", shown(given, NULL), path_why(out->fd),
+		            out->fd == -ENOENT && use == TARGET_WRITE ? "; mount it, or make that directory"
+		                                                      : "");
+	if (use == TARGET_WRITE && !is_fit(out))
+		return false;
+	if (use == TARGET_READ)
+		(void)lock(out, O_RDONLY, LOCK_SH); /* a copy need not have that file */
+	load_index(out);
+	return use == TARGET_WRITE || !out->is_new ||
+	       fail("%s has no backups that you can read; name the directory that distcloud backup run "
+	            "got with --to, and see that it is mounted",
+	            shown(given, NULL));
+}
+
+void target_detach(struct target *t)
+{
+	shut(t->fd);
+	shut(t->lock);
+	json_decref(t->index);
+	mem_free(t->fault);
+	mem_free(t->path);
+}
