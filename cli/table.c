@@ -7,6 +7,11 @@
 	ROW(top, TASK_DAILY) \
 	ROW(incidents, TASK_DAILY) \
 	ROW(why, TASK_DAILY) \
+	ROW(notify_set, TASK_MAINTENANCE) \
+	ROW(notify_unset, TASK_MAINTENANCE) \
+	ROW(notify_show, TASK_MAINTENANCE) \
+	ROW(notify_test, TASK_MAINTENANCE) \
+	ROW(notify_run, TASK_MAINTENANCE) \
 	ROW(file_show, TASK_DAILY) \
 	ROW(file_recover, TASK_DISASTERS) \
 	ROW(snapshot_create, TASK_SNAPSHOTS) \

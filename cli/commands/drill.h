@@ -3,6 +3,9 @@
 
 #include "cli/commands/commands.h"
 
+#include <stdio.h>
+
+void drill_write_report(FILE *f, const json_t *report);
 void drill_print_report(const json_t *report);
 void drill_print_schedule(const char *before, const json_t *schedule);
 void drill_print_status(const struct cluster_status *status);

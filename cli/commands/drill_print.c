@@ -19,32 +19,37 @@ static double seconds_of(const json_t *o, const char *key)
 	return (double)ctl_number(o, key) / 1000;
 }
 
-static void print_data(const json_t *report)
+static void write_data(FILE *f, const json_t *report)
 {
-	printf("    data:          %s; %" PRIu64 " confirmed writes", ctl_text(report, "data"),
-	       ctl_number(report, "writes"));
+	fprintf(f, "    data:          %s; %" PRIu64 " confirmed writes", ctl_text(report, "data"),
+	        ctl_number(report, "writes"));
 	if (ctl_is(report, "data", "intact"))
-		printf(" were read back");
+		fprintf(f, " were read back");
 	if (ctl_number(report, "whole_replicas"))
-		printf(", and %" PRIu64 " sites have them all", ctl_number(report, "whole_replicas"));
-	putchar('\n');
+		fprintf(f, ", and %" PRIu64 " sites have them all", ctl_number(report, "whole_replicas"));
+	fputc('\n', f);
+}
+
+void drill_write_report(FILE *f, const json_t *report)
+{
+	fprintf(f, "%s %s: %s, from %s\n", date_of(report, "time_ms"), ctl_text(report, "result"),
+	        ctl_text(report, "what"), ctl_text(report, "host"));
+	if (*ctl_text(report, "why"))
+		fprintf(f, "    why:           %s\n", ctl_text(report, "why"));
+	if (!json_object_get(report, "fault_ms"))
+		return;
+	fprintf(f, "    fault:         %.1f s\n", seconds_of(report, "fault_ms"));
+	fprintf(f, "    longest stall: %.3f s\n", seconds_of(report, "stall_ms"));
+	if (json_object_get(report, "recovery_ms"))
+		fprintf(f, "    recovery:      %.1f s\n", seconds_of(report, "recovery_ms"));
+	write_data(f, report);
+	if (*ctl_text(report, "kept"))
+		fprintf(f, "    its file:      kept as %s until you delete it\n", ctl_text(report, "kept"));
 }
 
 void drill_print_report(const json_t *report)
 {
-	printf("%s %s: %s, from %s\n", date_of(report, "time_ms"), ctl_text(report, "result"),
-	       ctl_text(report, "what"), ctl_text(report, "host"));
-	if (*ctl_text(report, "why"))
-		printf("    why:           %s\n", ctl_text(report, "why"));
-	if (!json_object_get(report, "fault_ms"))
-		return;
-	printf("    fault:         %.1f s\n", seconds_of(report, "fault_ms"));
-	printf("    longest stall: %.3f s\n", seconds_of(report, "stall_ms"));
-	if (json_object_get(report, "recovery_ms"))
-		printf("    recovery:      %.1f s\n", seconds_of(report, "recovery_ms"));
-	print_data(report);
-	if (*ctl_text(report, "kept"))
-		printf("    its file:      kept as %s until you delete it\n", ctl_text(report, "kept"));
+	drill_write_report(stdout, report);
 }
 
 void drill_print_schedule(const char *before, const json_t *schedule)

@@ -9,6 +9,9 @@
 #define DRILL_TIMER_DIR SYSTEM_UNITS_DIR "/" DRILL_TIMER ".d"
 #define DRILL_TIMER_TIME DRILL_TIMER_DIR "/when.conf"
 #define DRILL_BROKEN "/run/distcloud-fault" /* a drill's fault, and the names of its servers */
+#define NOTIFY_TIMER "distcloud-notify.timer"
+#define NOTIFY_RUN_DIR "/run/distcloud-notify"
+#define NOTIFY_STATE "notify-%" PRIu64 ".json" /* of that cluster, beside the configuration */
 #define DISK_FORMATTING ".formatting" /* these two: disk.h */
 #define DISK_REBUILDING ".rebuilding"
 

@@ -24,10 +24,11 @@ void timer_forget_time(void)
 	(void)rmdir(DRILL_TIMER_DIR);
 }
 
-/* And the socket of drills. */
+/* And the socket of drills, and notifications. */
 void timers_end(void)
 {
-	const char *const stop[] = {"systemctl", "--quiet", "stop", "distcloud-fault.socket", NULL};
+	const char *const stop[] = {"systemctl", "--quiet", "stop", "distcloud-fault.socket",
+	                            NOTIFY_TIMER, NULL};
 	glob_t links;
 
 	timer_forget_time();

@@ -109,6 +109,7 @@ static enum ctl_exit finish(struct setup *s)
 	install_finish(s);
 	setup_say(s,
 	          "all files are lost with this machine until others have joined; distcloud status says more");
+	setup_say(s, "to get a mail when a problem begins or ends: distcloud notify set ADDRESS");
 	if (!s->ctl.json)
 		printf("\nRun one of these lines as root on each further machine. Each is good once, for an\n"
 		       "hour, and opens the whole cluster: keep them secret. distcloud invite prints more.\n"

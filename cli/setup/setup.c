@@ -169,6 +169,8 @@ const struct config *setup_server(const struct setup *s, unsigned i)
 
 bool setup_erase(struct setup *s)
 {
+	char notified[48];
+
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *server = setup_server(s, i);
 
@@ -178,6 +180,8 @@ bool setup_erase(struct setup *s)
 			user_release(s->config.here[i].name);
 	}
 	files_remove(s->ctl.keys->dir, NULL);
+	snprintf(notified, sizeof(notified), NOTIFY_STATE, s->config.cluster);
+	files_remove(s->dir, notified);
 	return true;
 }
 

@@ -174,6 +174,7 @@
 	L(op_policy_time, 181, MSG_OP_POLICY_TIME, 28) /* a time of the policy, such as that of scrubs */ \
 	L(op_rebuild, 184, MSG_OP_REBUILD, 28) /* of the data of a dead disk, without an order */ \
 	L(op_drill, 156, MSG_OP_DRILL, 27)     /* the state of drills, and a report */ \
+	L(op_notify, 189, MSG_OP_NOTIFY, 28)   /* the state of notifications */ \
 	L(op_timeline, 129, MSG_OP_TIMELINE, 26) /* begins one, after all hint servers have started */
 
 enum msg_type {

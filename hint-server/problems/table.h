@@ -406,6 +406,14 @@
 	  "the drills from {name} have stopped: they are due at {other}, and none has run for {n} h", \
 	  "start that machine and its distcloud-drill.timer, or run distcloud drill schedule on another " \
 	  "one; to do without drills, run distcloud drill unschedule") \
+	/* --- notifications --- */ \
+	X(NOTIFY_FAILED, "notify-failed", WARNING, NOTHING, \
+	  "the machine of {server} cannot send notifications: {detail}", \
+	  "run distcloud notify test on that machine, which says more; fix the cause, and run it again") \
+	X(NOTIFY_SILENT, "notify-silent", WARNING, NOTHING, \
+	  "the machine of {server} has not looked for problems to mail for {n} h", \
+	  "run systemctl start distcloud-notify.timer there, and see journalctl -u distcloud-notify; " \
+	  "without systemd, let cron call distcloud notify run every minute") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \

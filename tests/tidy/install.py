@@ -54,6 +54,7 @@ def check_units(prefix):
         if code or said:
             yield f"systemd-analyze verify: {said}"
         code, said = run("systemd-analyze", "--man=no", "verify", "distcloud-snapshot@datastore-vm-101.timer", "distcloud-schedules.timer",
+                         "distcloud-notify.timer",
                          "distcloud-backup.timer", "distcloud-drill.timer", "distcloud-fault.socket",
                          env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
         if code or [line for line in said.splitlines() if "is not executable" not in line]:     # it is installed elsewhere

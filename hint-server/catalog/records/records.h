@@ -37,6 +37,7 @@
  *   U origin ino      that file uses a pin of it     w ino          its pins are due at the core servers
  *   C dir, E dir        it has schedules of the cluster; it has others, or a rollback (schedules.c)
  *   F 0, F number       the state of drills, a report (op_drill.c)
+ *   9 0                 the state of notifications (op_notify.c)
  *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c), or that
  *                     is a snapshot or clone of one whose loss was accepted */
 #pragma once

@@ -317,6 +317,7 @@ static const struct admin_verb verbs[] = {
 	{"durability-takeover", durability_run_takeover, LEVEL_LOCAL},
 	{"drill", drill_run, LEVEL_DRILLS},
 	{"drill-reports", drill_run_reports, LEVEL_DRILLS},
+	{"notify", notify_run, LEVEL_NOTIFY},
 	{"restored", restored_run, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},

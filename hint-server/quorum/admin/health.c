@@ -233,6 +233,7 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);
 		safety_judge(h, status);
+		health_judge_notify(h, status);
 	}
 	problems_merge(status);
 	if (h->started)

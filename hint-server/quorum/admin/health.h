@@ -38,6 +38,9 @@ void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
 void health_judge_drills(struct hint *h, struct cluster_status *status);
 
+/* --- notify.c --- */
+void health_judge_notify(struct hint *h, struct cluster_status *status);
+
 /* --- health_pages.c, health_stalls.c --- */
 void health_judge_stalls(struct hint *h, struct cluster_status *status);
 void health_judge_pages(struct hint *h, struct cluster_status *status);

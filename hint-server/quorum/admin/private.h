@@ -72,6 +72,13 @@ const struct sess *local_writer(struct hint *h, const struct catalog_log *log); 
  * alone. */
 void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i);
 
+/* --- notify.c --- */
+/* The verb "notify" -> {"mail": [address], "after_s", "told": {mark: its age in ms}, "test": the id of a recent
+ * one, "voters": [{"id", "host", "heard", "failure", "age_ms": of its last report, if it has made one}]}.
+ * With "step" it changes that first, and has to be repeated if it is refused as MOVED:
+ *   "set" {"mail", "after_s"}, both optional; "test" {"id"}; "report" {"id", "failure", "told": [mark]} */
+json_t *notify_run(void *ctx, const json_t *args, enum status *status);
+
 /* --- policy.c --- */
 
 uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
