@@ -217,12 +217,17 @@ def schedules_follow(lab):
     with two_clusters(lab, "timed") as (old, new):
         source = old.directory("dc")
         add_guests(old, dict.fromkeys((300, 301, 302), ""))
+        add_guests(new, {303: ""}, "pool")
         write(new.config_path(301), "name: other\n")
 
         def schedule(node, path, every, keep, *more):
             node.run("distcloud", "snapshot", "schedule", path, "--every", every, "--keep", keep, *more, well=(0, 1))
+        schedule(old, f"{source}/images", "hour", 6, "--each")
+        for node, storage in (old, "dc"), (new, "pool"):
+            schedule(node, f"{node.directory(storage)}/images", "week", 4, "--each")
         schedule(old, f"{source}/images/300", "hour", 24)
         schedule(old, f"{source}/images/301/vm-301-disk-0.raw", "day", 7)
+        weekly = "images", "week", 4
 
         # It is killed when the old directory is gone: after it has renamed the record, the disk and the record.
         def interrupt():
@@ -230,9 +235,16 @@ def schedules_follow(lab):
             expect(killed_at(guest, 4) and not os.path.exists(new.outside(f"{source}/images/300")), "it was killed too early")
         interrupt()
         new.command("cancel", source, 300)
-        expect((found := schedules_of(old, "dc", 300)) == [("300", "hour", 24)], f"after cancel: {found}")
+        expect((found := schedules_of(old, "dc", 300)) == [("300", "hour", 24), weekly], f"after cancel: {found}")
 
         interrupt()
-        move_all(new, source, "pool", "--yes")
-        found = {vmid: schedules_of(new, "pool", vmid) for vmid in (300, 100, 302)}
-        expect(found == {300: [("300", "hour", 24)], 100: [("vm-100-disk-0.raw", "day", 7)], 302: []}, str(found))
+        guests, said = move_all(new, source, "pool", "--yes")
+        expect(not any(guest["notes"] for guest in guests.values()), said)
+        found = {vmid: schedules_of(new, "pool", vmid) for vmid in (300, 100, 302, 303)}
+        expect(found == {300: [("300", "hour", 24), weekly], 100: [("100", "hour", 6), weekly, ("vm-100-disk-0.raw", "day", 7)],
+                         302: [("302", "hour", 6), weekly], 303: [weekly]}, str(found))
+        new.run("distcloud", "snapshot", "run")
+        for vmid in 300, 100, 302:
+            taken = tree_of(new.outside(f"{new.directory('pool')}/images/{vmid}/.snapshots"))
+            periods = {path.partition("-")[0] for path in taken if path.endswith(".raw")}
+            expect(periods == {"hourly", "weekly"} | ({"daily"} if vmid == 100 else set()), f"guest {vmid} has {taken}")

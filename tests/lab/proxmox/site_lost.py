@@ -14,7 +14,7 @@ from lab.durability import homes
 from lab.monitoring.watching import expect
 from lab.proxmox.pve_moves import Running
 from lab.proxmox.pve_nodes import Node
-from lab.proxmox.pve_sites import add_guests, await_copies, move_all, starts
+from lab.proxmox.pve_sites import add_guests, await_copies, move_all, schedules_of, starts
 from drill import guard
 
 GUESTS = range(100, 120)
@@ -37,6 +37,7 @@ def take_all(source, node, storage, contents, since):
     move_all(node, source, storage, "--yes", "--start")
     guard.step(f"{node.pve}: ready to start after {ready:.1f} s, and all started after {time.monotonic() - since:.1f} s")
     expect(list(starts(node)) == list(reversed(GUESTS)), f"the starts are {starts(node)}\n{said}")
+    expect(all([s[1:] for s in schedules_of(node, storage, vmid)] == [("day", 7)] for vmid in GUESTS), "a schedule is lost")
     for (vmid, snapshot), content in contents.items():
         content.check(node.file(disk(storage, vmid), snapshot))
 
@@ -44,6 +45,7 @@ def take_all(source, node, storage, contents, since):
 def fail_over(cluster, east, west):
     source, refuge = east.add("dc"), west.add("pool")
     disks = add_guests(east, {vmid: f"onboot: 1\nstartup: order={200 - vmid}\n" for vmid in GUESTS})
+    east.run("distcloud", "snapshot", "schedule", f"{source}/images", "--each", "--every", "day", "--keep", 7, well=(0, 1))
     contents = {(vmid, None): content for vmid, content in disks.items()}
     for snapshot in SNAPSHOTS:
         for vmid, content in disks.items():
