@@ -47,7 +47,8 @@ static const struct {
 	{{"accept-loss"}, NULL},
 	{{"confirm"}, NULL},
 	{{"accept-less-safety"},
-         "--accept-less-safety is for server drain, site remove, leave, machine remove and disk replace"},
+         "--accept-less-safety is for server drain, site remove, leave, machine remove, disk replace "
+         "and disk remove"},
 	{{"alone", "prefer"}, "--alone and --prefer are for policy set"},
 	{{"finish"}, NULL},
 	{{"no-vote"}, NULL},

@@ -7,6 +7,7 @@
 	ROW(top, TASK_DAILY) \
 	ROW(incidents, TASK_DAILY) \
 	ROW(why, TASK_DAILY) \
+	ROW(image_list, TASK_DAILY) \
 	ROW(notify_set, TASK_MAINTENANCE) \
 	ROW(notify_unset, TASK_MAINTENANCE) \
 	ROW(notify_show, TASK_MAINTENANCE) \
@@ -87,8 +88,11 @@
 	ROW(invite, TASK_MACHINES) \
 	ROW(join, TASK_MACHINES) \
 	ROW(leave, TASK_MACHINES) \
+	ROW(disk_list, TASK_MACHINES) \
 	ROW(disk_add, TASK_MACHINES) \
 	ROW(disk_replace, TASK_MACHINES) \
+	ROW(disk_remove, TASK_MACHINES) \
+	ROW(machine_list, TASK_MACHINES) \
 	ROW(machine_remove, TASK_MACHINES) \
 	ROW(machine_ok_to_stop, TASK_MAINTENANCE) \
 	ROW(wait, TASK_MAINTENANCE) \

@@ -168,6 +168,18 @@ static json_t *run_space(void *ctx, const json_t *args, enum status *status)
 	return space_json(ctx);
 }
 
+/* For `distcloud disk list`. A server that has a file of its own may have no name. */
+static json_t *run_place(void *ctx, const json_t *args, enum status *status)
+{
+	const struct config *config = &((struct core *)ctx)->server.config;
+	const char *name = "";
+
+	(void)args, (void)status;
+	for (unsigned i = 0; i < config->servers; i++)
+		name = config->here[i].id == config->id ? config->here[i].name : name;
+	return json_pack("{s:s, s:o}", "name", name, "directory", admin_path(config->directory));
+}
+
 static json_t *run_scrub(void *ctx, const json_t *args, enum status *status)
 {
 	(void)args, (void)status;
@@ -225,6 +237,7 @@ static json_t *run_inventory(void *ctx, const json_t *args, enum status *status)
 const struct admin_verb core_verbs[CORE_VERBS] = {
 	{"stats", server_run_stats, 0},
 	{"space", run_space, 0},
+	{"place", run_place, 0},
 	{"scrub", run_scrub, 0},
 	{"scrub-report", run_scrub_report, 0},
 	{"file", run_file, 0},

@@ -66,7 +66,7 @@ void core_peer_down(struct server *s, server_id_t peer);
 void core_session_heard(struct server *s);
 
 /* --- admin.c --- */
-#define CORE_VERBS 8
+#define CORE_VERBS 9
 extern const struct admin_verb core_verbs[CORE_VERBS];
 void core_stats(struct server *s, json_t *o);
 void core_report(struct server *s, struct server_report *r);

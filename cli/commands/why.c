@@ -244,6 +244,14 @@ static void say_unclean(const json_t *why, struct verdict *v)
 		     "happens in the background\n");
 }
 
+/* That is no fault, but it looks like one where a snapshot was moved into a disk's place. */
+static void say_snapshot(const json_t *why, const struct verdict *v)
+{
+	if (json_is_true(json_object_get(why, "snapshot")))
+		tell(v, "- it is a snapshot, so it can never be written, whatever its name and mode: "
+		        "distcloud clone PATH NEW makes a writable copy at once\n");
+}
+
 static void say_damaged(const json_t *why, struct verdict *v)
 {
 	if (!json_is_true(json_object_get(why, "damaged")))
@@ -478,6 +486,7 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	size_t i;
 
 	tell(&v, "%s, inode %" PRIu64 ":\n", ctl_text(why, "path"), ctl_number(why, "ino"));
+	say_snapshot(why, &v);
 	say_damaged(why, &v);
 	say_replicas(why, &v);
 	say_holder(why, &v);
@@ -495,7 +504,8 @@ static enum ctl_exit say(const json_t *why, bool silent)
 		say_problem(one, &v);
 	say_quotas(project, &v);
 	if (!say_limit(project, &v) && v.wrong == 0)
-		tell(&v, "- nothing is wrong with it\n");
+		tell(&v, "- nothing %sis wrong with it\n",
+		     json_is_true(json_object_get(why, "snapshot")) ? "else " : "");
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
 }
 

@@ -47,6 +47,11 @@ void table_print(const struct column *columns, const json_t *rows)
 		print_line(columns, json_array_get(rows, i));
 }
 
+static bool is_widened(const struct column *c, const char *key)
+{
+	return key ? c->key && strcmp(c->key, key) == 0 : c->width < 0;
+}
+
 void table_print_widened(const struct column *columns, const json_t *rows, const char *key)
 {
 	struct column *widened;
@@ -56,10 +61,15 @@ void table_print_widened(const struct column *columns, const json_t *rows, const
 		n++;
 	widened = memcpy(mem_new_array(n + 1, sizeof(*widened)), columns, n * sizeof(*widened));
 	for (struct column *c = widened; c->cell; c++)
-		for (size_t i = 0; c->key && strcmp(c->key, key) == 0 && i < json_array_size(rows); i++)
-			c->width = MIN(c->width, -(int)strlen(c->cell(json_array_get(rows, i), key)));
+		for (size_t i = 0; is_widened(c, key) && i < json_array_size(rows); i++)
+			c->width = MIN(c->width, -(int)strlen(c->cell(json_array_get(rows, i), c->key)));
 	table_print(widened, rows);
 	mem_free(widened);
+}
+
+void table_print_fitted(const struct column *columns, const json_t *rows)
+{
+	table_print_widened(columns, rows, NULL);
 }
 
 const char *cell_printf(const char *fmt, ...)

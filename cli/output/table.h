@@ -19,6 +19,7 @@ struct column {
 void table_print(const struct column *columns, const json_t *rows);
 /* The left-aligned column of `key` grows to its longest cell: for addresses, of which all may be long. */
 void table_print_widened(const struct column *columns, const json_t *rows, const char *key);
+void table_print_fitted(const struct column *columns, const json_t *rows); /* the same of all such columns */
 char *table_line(const struct column *columns, const json_t *row); /* row NULL: the titles; mem_free() it */
 
 /* These live until the next call of one of them, of which they may be an argument. */

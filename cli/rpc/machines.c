@@ -223,12 +223,17 @@ const struct machine *machine_with(const struct machine_list *machines, const js
 
 /* --- words --- */
 
-const char *machine_label(const struct machine *m)
+const char *machine_address(const struct machine *m)
 {
 	static char host[ADDR_TEXT_MAX];
 
 	host_of(m->servers.at[0], host);
-	return *m->name ? m->name : host;
+	return host;
+}
+
+const char *machine_label(const struct machine *m)
+{
+	return *m->name ? m->name : machine_address(m);
 }
 
 char *machine_list_servers(const struct server_list *servers)

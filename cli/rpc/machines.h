@@ -27,6 +27,7 @@ struct machine_list machines_called(const struct machine_list *machines, const c
 
 /* The machine of a server, also of one of which only a certificate is left. NULL: none. */
 const struct machine *machine_with(const struct machine_list *machines, const json_t *certs, server_id_t id);
+const char *machine_address(const struct machine *m); /* without a port; until the next call */
 const char *machine_label(const struct machine *m); /* its name, or else its address; until the next call */
 /* "core server 11, core server 12 and hint server 18"; mem_free() it. */
 char *machine_list_servers(const struct server_list *servers);

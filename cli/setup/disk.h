@@ -1,5 +1,5 @@
-/* What disk add and disk replace share. Both may be killed at any point, and are then repeated. A new disk gets
- * its line in [machine] first, so that leave knows it. Empty directories on the disk say how far it has come:
+/* What disk add, replace and remove share. Each may be killed at any point, and is then repeated. A new disk
+ * gets its line in [machine] first, so that leave knows it. Empty directories on it say how far it has come:
  *
  *   .formatting   it was empty, and no server has run on it. The next attempt erases what is there
  *   .rebuilding   disk replace has formatted it, and has not yet seen the old disk's data arrive
@@ -43,3 +43,11 @@ void disk_say_plan(const struct disk_work *w);
 bool disk_add(struct disk_work *w, bool rebuilds);
 bool disk_takes_replicas(struct disk_work *w); /* undoes any drain of its id */
 bool disk_remove_line(struct setup *s, const struct disk *d); /* and its sandbox */
+
+/* --- disk_replace.c --- */
+/* Sets w->old as disk_find() does. `or_else` ends the first sentence of the error. */
+bool disk_find_old(struct disk_work *w, const char *which, const char *or_else);
+/* Drains, stops and forgets w->old, and removes its line. made_up_for: as in retire_drain(). *hangs: its
+ * process is left. */
+bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs);
+void disk_say_retired(const struct disk_work *w, const char *how, bool hangs); /* how: "replaced" */

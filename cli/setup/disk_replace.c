@@ -318,7 +318,7 @@ static bool costs_nothing(const struct disk_work *w, const struct status_server 
 }
 
 /* The lock is given up meanwhile, since the drain may need a further disk. */
-static bool retire_old(struct disk_work *w, bool *hangs)
+bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
 {
 	const struct disk *old = &w->old;
 	const struct status_server *entry = disk_entry(w->status, old);
@@ -328,12 +328,23 @@ static bool retire_old(struct disk_work *w, bool *hangs)
 
 	setup_unlock(s);
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
-	good = retire_drain(s, &servers, costs_nothing(w, entry)) && retire_wait(s, &servers) && setup_lock(s);
+	good = retire_drain(s, &servers, made_up_for) && retire_wait(s, &servers) && setup_lock(s);
 	*hangs = good && !end_old(w);
 	good = good && retire_revoke(s, w->certs, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
 	mem_free(servers.at);
 	return good;
+}
+
+void disk_say_retired(const struct disk_work *w, const char *how, bool hangs)
+{
+	const char *dir = w->old.server.directory;
+
+	if (hangs)
+		setup_say(w->s, "the disk is %s, but the old server hangs on %s: that can be unmounted once "
+		          "it answers, or after a reboot. Its old data is not erased", how, dir);
+	else
+		setup_say(w->s, "the disk is %s: %s can be unmounted. Its old data is not erased", how, dir);
 }
 
 static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
@@ -355,35 +366,37 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 		return CTL_DEGRADED;
 	if (!disk_is_in_use(w) && !disk_add(w, true))
 		return CTL_FAILED;
-	if (!retire_old(w, &hangs)) {
+	if (!disk_retire_old(w, costs_nothing(w, disk_entry(w->status, old)), &hangs)) {
 		(void)setup_fail(REPEAT);
 		return CTL_FAILED;
 	}
 	files_remove(w->disk.server.directory, DISK_REBUILDING);
-	if (hangs)
-		setup_say(s, "the disk is replaced, but the old server hangs on %s: that can be unmounted once "
-		          "it answers, or after a reboot. Its old data is not erased", old->server.directory);
-	else
-		setup_say(s, "the disk is replaced: %s can be unmounted. Its old data is not erased",
-		          old->server.directory);
+	disk_say_retired(w, "replaced", hangs);
 	install_say_without_systemd(s);
 	return setup_end(s, CTL_OK, true, NULL);
+}
+
+bool disk_find_old(struct disk_work *w, const char *which, const char *or_else)
+{
+	const struct config *c = &w->s->config;
+
+	if (disk_find(w->s, which, &w->old))
+		return true;
+	(void)setup_fail("this machine has no disk %s%s. Run the command on the disk's machine, with a "
+	                 "core server's name, id or directory. Here are:",
+	                 ctl_shown(which), or_else);
+	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
+		if (here->kind == SERVER_CORE)
+			fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, here->path);
+	return false;
 }
 
 static enum ctl_exit replace(struct disk_work *w)
 {
 	const char *which = w->s->ctl.arguments[0], *dir = w->s->ctl.arguments[1];
-	const struct config *c = &w->s->config;
 
-	if (!disk_find(w->s, which, &w->old)) {
-		(void)setup_fail("this machine has no disk %s%s. Run the command on the disk's machine, with a "
-		                 "core server's name, id or directory. Here are:",
-		                 ctl_shown(which), dir ? ", or it is replaced already" : "");
-		for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
-			if (here->kind == SERVER_CORE)
-				fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, here->path);
+	if (!disk_find_old(w, which, dir ? ", or it is replaced already" : ""))
 		return CTL_FAILED;
-	}
 	if (dir && !(dir[0] == '/' && disk_find(w->s, dir, &w->disk) && w->disk.server.id == w->old.server.id))
 		return in_other_place(w, dir);
 	w->disk = w->old;

@@ -24,7 +24,9 @@ const char *call_why(int rc)
 	case REFUSED_LIMIT:
 		return "a file has at most 256 snapshots, and at most 512 of its states are kept for "
 		       "clones; delete some";
-	case REFUSED_DEPTH: return "clones are at most four deep; copy it with cp instead";
+	case REFUSED_DEPTH:
+		return "clones are at most four deep. Flatten it while no guest writes it: cp --sparse=always "
+		       "SOURCE FLAT makes a full copy, which can be cloned, or take its place";
 	case REFUSED_QUOTA:
 		return "its project has no file left in its quota, or no core server; see distcloud status";
 	case REFUSED_DAMAGED: return "it is damaged; distcloud file recover says what is left";

@@ -5,6 +5,7 @@ dc_library(dc_quorum
 	admin/health_pages.c admin/health_scrubs.c
 	admin/health_stalls.c admin/hosts.c admin/sites.c admin/status.c admin/upgrade.c
 	admin/certs.c admin/enrol.c admin/join.c admin/notify.c admin/vote.c admin/why.c
+	admin/images.c admin/image_row.c
 	admin/durability.c admin/durability_show.c admin/health_local.c admin/health_snapshots.c
 	admin/project.c admin/project_show.c admin/purge.c admin/rebuilds.c admin/drill.c admin/health_drill.c
 	admin/auto_rebuild.c admin/auto_rebuild_plan.c admin/health_rebuild.c

@@ -155,6 +155,7 @@ TESTS = [
     *script("operations/rebalance.py", full("rebalance", 50, megabytes=1600)),
     *script("operations/why.py", full("why", 55), needs="qemu-system-x86_64"),
     *script("operations/listings.py", quick("listings", 30, "listings", megabytes=400), needs="nft"),
+    *script("operations/inventory.py", quick("inventory", 20, "inventory")),
     *script("operations/waits.py", full("waits", 25)),
     *script("operations/space.py", quick("space", 30, "P8")),
 
@@ -258,7 +259,7 @@ TESTS = [
     *script("install/daily.py",
             quick("daily", 30, "disks"),
             *(full(f"daily_{part}", 35, words=part)
-              for part in ("replace", "remove", "reinstall", "plain", "growing", "rebuilding", "rebuilt", "hint", "old")),
+              for part in ("replace", "shrink", "remove", "reinstall", "plain", "growing", "rebuilding", "rebuilt", "hint", "old")),
             soak("disk-backlog", "a disk is replaced again while over 20,000 files wait for it", words="backlog"),
             needs="loop strace"),
     *script("install/ansible_fresh.py",
@@ -545,6 +546,7 @@ TESTS = [
     *script("nfs/nfs_options.py", full("nfs_options", 35), needs="tun"),
     *script("nfs/nfs_session.py", full("nfs_session", 10)),
 
+    *script("vm/lost_host.py", full("lost_host", 50), needs="qemu-system-x86_64"),
     *script("nbd/nbd_libvirt.py",
             soak("nbd-libvirt",
                  "a guest on NBD under a recent libvirt is started twice, migrates, and outlives 100 kills of its access "

@@ -301,6 +301,7 @@ static const struct admin_verb verbs[] = {
 	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
 	{"policy-times", policy_run_times, LEVEL_POLICY_TIMES},
 	{"why", run_why, 0},
+	{"image-list", images_run, 0},
 	{"rival", run_rival, 0},
 	{"certs", certs_run_list, LEVEL_TLS},
 	{"cert-mode", certs_run_mode, LEVEL_TLS},

@@ -123,6 +123,18 @@ void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too
 /* --- hosts.c --- */
 void reports_add(const struct hint *h, struct cluster_status *status); /* what problems_of_servers() reads */
 
+/* --- images.c, image_row.c --- */
+/* The verb "image-list": {"path", "after": the last "next"}, both optional -> {"images", "too_long": how many
+ * paths were left out, "next" unless that was all} */
+json_t *images_run(void *ctx, const json_t *args, enum status *status);
+
+struct image_name {
+	const char *path;
+	uint64_t dir;
+	const char *file; /* in `dir` */
+};
+json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct image_name *name); /* or NULL */
+
 /* --- join.c --- */
 /* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
 json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);

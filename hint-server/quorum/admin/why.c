@@ -1,6 +1,7 @@
 /* What `distcloud why` asks about one file: what keeps others from using it. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "common/wire/snapshot.h"
 #include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -156,6 +157,7 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	o = json_object();
 	admin_put(o, "ino", ino);
 	admin_put(o, "epoch", i.fields.epoch);
+	admin_put_bool(o, "snapshot", i.fields.sharing & SHARING_SNAPSHOT);
 	admin_put_bool(o, "unclean", i.unclean);
 	admin_put_bool(o, "damaged", i.damaged);
 	admin_put_bool(o, "rollback_interrupted", health_rollback_interrupted(h, ino));

@@ -6,6 +6,7 @@ usage: daily.py BINDIR DIRECTORY [PART]
 
 Without PART:  the page, NFS, NBD and libvirt as options; ok-to-stop for machines and sites; disk add; leave with an added disk
 PART instead:  replace   disk replace, in the same place and in another one
+               shrink    machine list, disk list and disk remove
                remove    machine remove, with a successor
                reinstall the same, when the successor has the same name and address
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
@@ -223,6 +224,55 @@ def replace(cities):
     guest.end()
     first.healthy(9)
     cities.destroy(first)   # only the two new disks are left
+    second.write("/run/sums", sums)
+    second.run("md5sum --quiet -c /run/sums")
+
+
+# --- shrink ---
+
+def disks(host):
+    return {d["id"]: (d["machine"], d["name"], d["directory"]) for d in host.json("disk list")}
+
+
+def shrink(cities):
+    first, second, third = cluster(cities)
+    guest = Guest(third, "/datastore/web.img")
+    first.run("for n in 1 2 3 4 5; do head -c 1M /dev/urandom >/datastore/idle$n; done; sync /datastore/idle*")
+    sums = first.run("md5sum /datastore/idle* /datastore/web.img")
+    second.says("distcloud disk remove --yes core", "--accept-less-safety", well=FAILED)
+    second.says("distcloud disk remove --yes /srv/none", "has no disk /srv/none", "core 21 /srv/distcloud", well=FAILED)
+    second.run("distcloud disk add --yes /srv/two; distcloud disk add --yes /srv/three")
+    wanted = {11: ("h1", "core", "/srv/distcloud"), 21: ("k1", "core", "/srv/distcloud"), 22: ("k1", "core2", "/srv/two"),
+              23: ("k1", "core3", "/srv/three"), 31: ("n1", "core", "/srv/distcloud")}
+    expect(disks(first) == wanted, f"the disks are {disks(first)}")
+    machines = [(m["name"], m["address"], m["state"], m["vote"], m["disks"]) for m in first.json("machine list")]
+    expect(machines == [(h.name, h.address, "up", True, n) for h, n in ((first, 1), (second, 3), (third, 1))], str(machines))
+
+    writer = Writer(first, "w")
+    second.says("distcloud disk remove core", "core server 21 on /srv/distcloud", "add --yes", well=NO)
+    expect(answered(second, "distcloud disk remove 21", "no")[0] == 1 and state(first, 21) == "up", "a no is a yes")
+    command = "distcloud disk remove --yes /srv/distcloud"
+    for words in ("draining core server 21", "stopping core server 21", "certificate 21 is revoked"):
+        killed_at(second, command, words)
+    second.says(command, "/srv/distcloud can be unmounted")
+    second.says(command, "removed already", well=FAILED)
+    second.run("distcloud check; test -e /srv/distcloud/identity")
+
+    stop(second, "core3")
+    wait_for("the disk to be missed", lambda: state(first, 23) != "up")
+    expect(disks(second)[23] == wanted[23] and disks(first)[23] == ("k1", "", ""), f"a dead disk: {disks(second)}")
+    first.says("distcloud machine list", "degraded")
+    expect(answered(second, "distcloud disk remove core3", "yes")[0] == 0, "a dead disk is not removed")
+    writer.finish(second)
+    first.healthy(9)
+    expect(valid_certs(first) == [11, 18, 19, 22, 28, 29, 31, 38, 39], f"the certificates are {valid_certs(first)}")
+
+    cities.destroy(third)
+    guest.end()
+    first.soon_says("distcloud image list --machine n1", "n1 (down)", "/web.img")
+    wait_for("it to be down", lambda: [m["state"] for m in first.json("machine list")] == ["up", "up", "down"], 60, 0.5)
+    first.run("distcloud machine remove --yes --accept-less-safety n1")
+    expect([row["path"] for row in first.json("image list --machine n1")["images"]] == ["/web.img"], "a removed machine is unknown")
     second.write("/run/sums", sums)
     second.run("md5sum --quiet -c /run/sums")
 
@@ -474,5 +524,5 @@ def plain(cities):
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
              "growing": growing, "rebuilding": rebuilding, "backlog": backlog, "hint": hint, "old": old,
-             "rebuilt": rebuilt}
+             "rebuilt": rebuilt, "shrink": shrink}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))

@@ -216,6 +216,10 @@ def roll_back_and_clone(reader):
     write(first, "/datastore/templates/debian.raw")
     first.run("rm /datastore/templates/debian.raw")
     reader.compare(third)
+    first.soon_says("distcloud image list", f"(deleted, kept for {clone.removeprefix('/datastore')})")
+    reader.follow("Flatten")
+    reader.compare(third)
+    wait_for("the template's space", lambda: "deleted" not in first.run("distcloud image list"), 60, 0.5)
 
 
 def bring_in_and_back_up(reader):

@@ -41,17 +41,21 @@ def sees_its_own(first, member):
     wait_for("both files in an incident",
              lambda: all(w in str(first.json("incidents")) for w in ("/bio/secret", "/geo/busy")))
     wait_for("its file in the member's top", lambda: "busy" in member.says("distcloud --json top", well=(0, 1)))
-    for command, word in (("status", "geo"), ("top", "busy"), ("incidents", "/geo/busy"),
+    first.run("for p in '' /bio /geo; do cd /datastore$p; echo x >t; distcloud clone t clone-in-${p#/}; rm t; done; "
+              "cd /datastore; mv clone-in- secret; sync . bio geo")
+    for command, word in (("image list", '"needed_by": "/geo/clone-in-geo"'), ("image list /datastore --site hiroshima", "/geo/busy"),
+                          ("status", "geo"), ("top", "busy"), ("incidents", "/geo/busy"),
                           ("project list", "geo"),
                           ("why /datastore/own", "/geo/own"), ("file show /geo/own", "/geo/own")):
         said = member.says(f"distcloud --json {command}", word, well=(0, 1))
         expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
     member.says("distcloud status", "project:  geo", well=(0, 1))
     member.run("distcloud server list; distcloud check")
+    first.run("cd /datastore; rm secret */clone-in-*")
     wait_for("the member's side to serve", lambda: member.json("quorate").get("quorate"))
     for host in first, member:
         host.run("touch /run/enough")
-    for command in "why /bio/secret", "file show /bio/secret", "why /bio/absent":
+    for command in "why /bio/secret", "file show /bio/secret", "why /bio/absent", "image list /bio", "image list /":
         member.says(f"distcloud {command}", "no such file", well=FAILED)
     member.says("distcloud project show bio", "no project has that name", well=FAILED)
 

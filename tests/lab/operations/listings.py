@@ -102,9 +102,10 @@ def all_listings(cluster, mount, disks):
         return run(cluster.distcloud_argv(*words), (0, 1), timeout=60)
 
     calls = [(*words, f"{mount}/{path}") for disk in disks for path in (disk, os.path.dirname(disk))
-             for words in (("snapshot", "list"), ("file", "show"), ("why",), ("durability", "show"))]
+             for words in (("snapshot", "list"), ("file", "show"), ("why",), ("durability", "show"), ("image", "list"))]
     calls += [("status",), ("top",), ("incidents",), ("project", "list"), ("project", "show", "team"), ("server", "list"),
               ("durability", "show"), ("scrub", "status"), ("rebalance", "status"), ("site", "ok-to-stop", cluster.sites[0]),
+              ("image", "list", "--site", cluster.sites[0]), ("machine", "list"), ("disk", "list"),
               ("snapshot", "diff", f"{mount}/busy/.snapshots/one/disk", f"{mount}/busy/.snapshots/two/disk")]
     with ThreadPoolExecutor(16) as pool:
         said = dict(zip(calls, pool.map(distcloud, calls)))
