@@ -396,7 +396,7 @@ static bool begin(struct backup *b, const char *source)
 	memcpy(m->run, name, sizeof(name));
 	memcpy(m->since, name, sizeof(name));
 	memcpy(m->mark, b->night->mark, sizeof(m->mark));
-	return guest_release(b->guest, m->mark, b->last ? b->last->name : NULL);
+	return guest_release_files(b->guest, m->mark, b->last ? b->last->name : NULL);
 }
 
 static void tell_result(struct backup *b)

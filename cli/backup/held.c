@@ -55,7 +55,18 @@ bool held_remove(const struct place *guest, const char *name)
 	return good;
 }
 
-bool guest_release(const struct place *guest, const char *mark, const char *spared)
+static bool is_empty(const struct place *guest, const char *name)
+{
+	const int dir = place_taken(guest, name);
+	struct names names = {0};
+	const bool is = dir >= 0 && names_read(dir, &names) == 0 && names.n == 0;
+
+	names_free(&names);
+	shut(dir);
+	return is;
+}
+
+static bool release(const struct place *guest, const char *mark, const char *spared, bool empty_too)
 {
 	char stays[HELD_NAME_BYTES];
 	struct names names;
@@ -63,9 +74,22 @@ bool guest_release(const struct place *guest, const char *mark, const char *spar
 
 	held_name(mark, spared ? spared : "", stays);
 	snapshots_marked(guest, mark, &names);
-	for (unsigned i = 0; i < names.n; i++)
-		if (names.entry[i]->d_name[0] && strcmp(names.entry[i]->d_name, stays) != 0)
-			good &= held_remove(guest, names.entry[i]->d_name);
+	for (unsigned i = 0; i < names.n; i++) {
+		const char *name = names.entry[i]->d_name;
+
+		if (name[0] && strcmp(name, stays) != 0 && (empty_too || !is_empty(guest, name)))
+			good &= held_remove(guest, name);
+	}
 	names_free(&names);
 	return good;
+}
+
+bool guest_release(const struct place *guest, const char *mark, const char *spared)
+{
+	return release(guest, mark, spared, true);
+}
+
+bool guest_release_files(const struct place *guest, const char *mark, const char *spared)
+{
+	return release(guest, mark, spared, false);
 }

@@ -137,6 +137,9 @@ char *held_name(const char *mark, const char *run, char out[HELD_NAME_BYTES]); /
 bool held_remove(const struct place *guest, const char *name);
 /* Deletes its snapshots with that mark, but not that of the run `spared`, which may be NULL. */
 bool guest_release(const struct place *guest, const char *mark, const char *spared);
+/* The same, but it leaves the empty directory of a refused snapshot. To remove that would end the session of a
+ * writer that is still cut off (trap S12). */
+bool guest_release_files(const struct place *guest, const char *mark, const char *spared);
 bool guest_is_held(const struct place *guest, const char *mark); /* it has such a snapshot */
 
 /* --- guest.c, lacks.c, expire.c: a run --- */

@@ -18,10 +18,9 @@ from drill.guard import expect
 
 NAME, CONTENT, DISK = "a-telling-name", b"a guest's secret. " * 4096, "/srv/distcloud"
 PREPARE = """export PATH=/usr/sbin:/sbin:/usr/bin:/bin DM_DISABLE_UDEV=1
-mount -t devtmpfs dev /dev
 mount -t tmpfs tmpfs /srv
 mkdir /run/cryptsetup
-modprobe -d /run/r -a loop dm-crypt xts ecb fuse
+modprobe -d /run/r -a cbc ecb xts loop fuse dm-crypt
 head -c 64 /dev/urandom >/run/key
 disk=$(losetup --find --show {image})
 """

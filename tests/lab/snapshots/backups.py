@@ -5,10 +5,11 @@ usage: backups.py BINDIR DIRECTORY [PART...]
 
 PART:  daily      all guests, their changes, retention, a deleted guest, owners and modes; the default. It ends the cluster
        damage     changed bytes, missing files, forged manifests and headers; a chain that differs from its snapshot
-       places     links of users, and targets that are unmounted, full or on the datastore
+       places     links of users, a user's own backups, and targets that are unmounted, full or on the datastore
        kills      a run that deletes a chain is killed before each of its steps
        lacks      Proxmox VE's configuration, and what a backup does not have
        jobs       schedules, and their warnings and alerts
+       partition  a guest whose host is cut off gets no backup, and keeps its disk
        losses     an accepted loss and a restored catalog begin new chains. It has to be the last
 """
 
@@ -19,12 +20,14 @@ import shutil
 import socket
 import stat
 import sys
+import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.durability import homes
 from lab.faults.restoring import bring_back, start_core
 from lab.monitoring.alerting import firing
-from lab.monitoring.watching import serve_http
+from lab.monitoring.watching import Writer, cut_off, serve_http
+from lab.operations.draining import state
 from lab.snapshots.backing_up import INDEX, backup, content, files_in, held, killed, new_target, restores, runs
 from lab.snapshots.images import MIB, PAGE, Image, command, read, same, snapshot
 from cluster import Cluster, Failure, main_guard, run, wait_for
@@ -315,8 +318,24 @@ def targets(cluster):
     expect("the old snapshot goes", len(held(guest)) == 1)
 
 
+def users(cluster):
+    disk, target, back = Image(cluster, "/user/disk", MIB), new_target(cluster, "users"), new_target(cluster, "back")
+    guest, user = os.path.dirname(disk.at()), {"user": USER, "group": USER, "extra_groups": []}
+    for path in (guest, disk.at(), target, back):
+        os.chown(path, USER, USER + (path == disk.at()))
+    os.chmod(disk.at(), 0o664)
+    for wanted in ("first", None):
+        disk.scribble(2)
+        expect("a user backs up her own", backup(cluster, "run", guest, "--to", target, **user)[0]["new_chain"] == wanted)
+    backup(cluster, "restore", target, "user", "--to", back, says="the files are yours", **user)
+    same(f"{back}/disk", disk.bytes)
+    expect("her group gains no rights", stat.S_IMODE(os.stat(f"{back}/disk").st_mode) == 0o604)
+    backup(cluster, "list", target, well=1, says="Permission denied", user=USER + 2)
+
+
 def places(cluster):
     links(cluster)
+    users(cluster)
     targets(cluster)
 
 
@@ -441,6 +460,44 @@ def jobs(cluster):
     expect("the job goes", "guest_backups" not in warns(cluster) and not os.path.exists(f"{cluster.root}/backups.json"))
 
 
+# --- partition ---
+
+def partition(cluster):
+    cut, other, target = Image(cluster, "/cut/a/disk", MIB), Image(cluster, "/cut/b/disk", MIB), new_target(cluster, "partition")
+    words, access = ("schedule", on_mount(cluster, "/cut", 1), "--each", "--to", target, "--keep", 9), cluster.of("access")[0]
+    backup(cluster, *words, well=1)
+    backup(cluster, "run")
+
+    def holder():
+        return json.loads(cluster.distcloud("--json", "file", "show", cut.path))["holder"]
+    other.write(0, PAGE, site=1)
+    (writer := Writer(1, cut.at(), 0.002)).start()
+    if (hint := wait_for("a leader", cluster.leader)).site == access.site:     # or each question would wait for it
+        hint.stop()
+        wait_for("another leader", lambda: cluster.leader() not in (None, hint), 120, 0.2)
+        hint.start()
+        cluster.wait_healthy()
+    wait_for("the writer to have the disk", lambda: holder() == access.id, 120)
+    with cut_off(cluster, access.site):
+        wait_for("its session to lapse", lambda: (leader := cluster.leader()) and leader.site != access.site and
+                 state(cluster, access) == "lapsed", 120, 0.2)
+        for _ in range(2):      # the second finds the empty directory of the first one's snapshot
+            backup(cluster, "run", os.path.dirname(cut.at(1)), "--to", target, well=2, says="do not answer")
+        time.sleep(3)       # the leader forgets deleted files in the background
+        for _ in range(2):
+            rows = by_guest(backup(cluster, "run", well=2, says="do not answer"))
+            expect(f"one guest's failure stops no other: {rows}", [row["state"] for row in rows.values()] == ["failed", "saved"])
+            other.write(0, PAGE, site=1)
+            warns(cluster, "guest-backup-failed")
+        expect("the writer still has its session and the disk", (state(cluster, access), holder()) == ("lapsed", access.id))
+    cluster.wait_healthy()
+    rows = by_guest(backup(cluster, "run"))
+    expect(f"both chains go on: {rows}", [row["new_chain"] for row in rows.values()] == [None, None])
+    expect("it has met no error", writer.stop())
+    expect("nothing is left over", len(os.listdir(on_mount(cluster, "/cut/a/.snapshots"))) == 1)
+    backup(cluster, "unschedule", words[1])
+
+
 # --- losses ---
 
 def losses(cluster):
@@ -483,7 +540,7 @@ def losses(cluster):
     begins(None)
 
 
-PARTS = {part.__name__: part for part in (daily, damage, places, kills, lacks, jobs, losses)}
+PARTS = {part.__name__: part for part in (daily, damage, places, kills, lacks, jobs, partition, losses)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
