@@ -365,7 +365,7 @@
 	X(SCHEDULE_UNATTENDED, "schedule-unattended", WARNING, NOTHING, \
 	  "no machine has run the schedule of {name}{more} for {n} h", \
 	  "on a machine that has the directory in its mount, run systemctl start distcloud-schedules.timer, " \
-	  "and see the journal of its service; without systemd, let cron call distcloud snapshot run") \
+	  "and see the journal of its service; without systemd, cron has to run the schedules") \
 	X(SCHEDULE_CLOCK, "schedule-clock", WARNING, NOTHING, \
 	  "a clock is or was wrong for the schedule of {name}{more}: {detail}", \
 	  "set the clocks right; then rename or delete the snapshots that are dated in the future") \
@@ -377,9 +377,10 @@
 	  "the schedule of {name}{more} keeps a snapshot of a disk that is gone: {detail}", \
 	  "free its space with distcloud snapshot delete PATH NAME, or rename the snapshot to keep it") \
 	X(SCHEDULES_LOCAL, "schedules-local", NOTICE, NOTHING, \
-	  "the schedule of {name}{more} ends with the machine that has its timer", \
-	  "hand it over to the cluster: repeat distcloud snapshot schedule PATH as root, with the --every " \
-	  "and --keep that distcloud snapshot schedules shows") \
+	  "the schedule of {name}{more} ends with the machine that has its timer: set it again as root to " \
+	  "hand it over to the cluster", \
+	  "as root, run distcloud snapshot schedule PATH --every day --keep N, with the period and the " \
+	  "number that it has") \
 	/* --- backups of guests --- */ \
 	X(GUEST_BACKUP_FAILED, "guest-backup-failed", WARNING, NOTHING, \
 	  "the nightly backup of {name} by {host}{more} has failed, or has found a fault: {detail}", \

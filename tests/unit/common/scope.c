@@ -120,6 +120,8 @@ static bool names_files(const struct field *f)
 {
 	char word[40];
 
+	if (f->type == MSG_TYPE_q_schedules && strcmp(f->name, "from") == 0)
+		return false; /* where to go on in the project of `dir` */
 	snprintf(word, sizeof(word), " %s ", f->name);
 	return (strcmp(f->kind, "u64") == 0 || strcmp(f->kind, "span") == 0) && !strstr(no_file, word);
 }
