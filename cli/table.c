@@ -26,6 +26,9 @@
 	ROW(snapshot_unschedule, TASK_SNAPSHOTS) \
 	ROW(snapshot_run, TASK_SNAPSHOTS) \
 	ROW(clone, TASK_SNAPSHOTS) \
+	ROW(trash_list, TASK_SNAPSHOTS) \
+	ROW(trash_restore, TASK_SNAPSHOTS) \
+	ROW(trash_purge, TASK_SNAPSHOTS) \
 	ROW(project_create, TASK_PROJECTS) \
 	ROW(project_set, TASK_PROJECTS) \
 	ROW(project_list, TASK_PROJECTS) \
@@ -118,7 +121,7 @@ const struct command_row command_table[] = {COMMANDS(ENTRY){0}};
 
 const char *const task_title[TASKS] = {
 	[TASK_DAILY] = "every day",
-	[TASK_SNAPSHOTS] = "snapshots and clones",
+	[TASK_SNAPSHOTS] = "snapshots, clones and the trash",
 	[TASK_MAINTENANCE] = "maintenance",
 	[TASK_MACHINES] = "machines and disks",
 	[TASK_PROJECTS] = "projects",

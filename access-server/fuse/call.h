@@ -109,6 +109,7 @@ int fs_errno(int rc); /* a positive number that the kernel accepts */
 
 /* reply_sys.c, on the loop. */
 void reply_none(struct call *c);       /* only an error number */
+void reply_rmdir(struct call *c);
 void reply_rename(struct call *c);
 void reply_allocate(struct call *c);
 void reply_sync(struct call *c);       /* also reports errors of earlier writebacks */

@@ -54,7 +54,8 @@ enum vol_trait {
 	X(FENCE,       "fence",       ROUTE_NAMES,  0) \
 	X(SCHEDULES, "schedules", ROUTE_NAMES, 0) \
 	X(SYNC, "sync", ROUTE_SYNC, 0) \
-	X(LAST_KNOWN, "last-known", ROUTE_NAMES, 0)
+	X(LAST_KNOWN, "last-known", ROUTE_NAMES, 0) \
+	X(DISCARD, "discard", ROUTE_NAMES, 0)
 
 enum vol_op {
 #define X(op, name, route, traits) VOL_##op,

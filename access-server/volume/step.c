@@ -123,6 +123,8 @@ static void file_step(struct file *f, unsigned outcomes)
 	file_try_waiting(f, run_one);
 	local_step(f);
 	lease_step(f);
+	if (f->lease.orphan_of)
+		orphan_step(f);
 	if (f->blocks.pinned)
 		pins_step(f);
 	if (file_project(f->ino)) {

@@ -1,6 +1,7 @@
 #include "cli/commands/project.h"
 
 #include "cli/commands/durability.h"
+#include "cli/trash/trash.h"
 
 #include <stdio.h>
 
@@ -139,5 +140,6 @@ void project_print_status(const struct cluster_status *status)
 	FOR_EACH_IN(one, &status->warnings)
 		printf("warning:  %s\n", one);
 	durability_print_status(status);
+	trash_print_status(status);
 	project_print(status_section(status, "project"));
 }

@@ -5,6 +5,7 @@
 #include "cli/commands/backup.h"
 #include "cli/commands/drill.h"
 #include "cli/commands/durability.h"
+#include "cli/trash/trash.h"
 
 #include "common/server/admin.h"
 
@@ -250,6 +251,7 @@ static void print_status(const struct cluster_status *status)
 		printf("safety:   %s\n", status->safety);
 	durability_print_status(status);
 	print_snapshots(status_section(status, "snapshots"));
+	trash_print_status(status);
 	print_attention(status, files);
 	ctl_print_moves(status_section(status, "moves"), false);
 	print_bad_pages(status);

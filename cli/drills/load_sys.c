@@ -2,6 +2,8 @@
  * catalog. No page is written twice, so at the end every confirmed write can be compared. */
 #include "cli/drills/private.h"
 
+#include "cli/trash/discard.h"
+
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <signal.h>
@@ -121,7 +123,7 @@ static int make_file(struct load *l, int dir, const char *mount)
 		say_why(l->why, "the datastore is not mounted on %s", mount);
 		return -1;
 	}
-	(void)unlinkat(dir, LOAD_FILE, 0);
+	(void)discard_at(dir, LOAD_FILE, 0);
 	fd = openat(dir, LOAD_FILE, O_RDWR | O_CREAT | O_EXCL | O_DIRECT, 0600);
 	if (fd < 0 || ftruncate(fd, (off_t)BLOCKS * BLOCK_STRIDE) < 0 || fstat(fd, &st) < 0) {
 		say_why(l->why, "%s/" LOAD_FILE " cannot be made: %s", mount, err_text(-errno));
@@ -147,7 +149,7 @@ static _Noreturn void be_child(struct load *l, const char *mount, pid_t parent)
 	snprintf(kept, sizeof(kept), LOAD_FILE_KEPT, l->seed);
 	if (l->ino && l->order == ORDER_KEEP)
 		l->kept = renameat(dir, LOAD_FILE, dir, kept) == 0 && fsync(dir) == 0;
-	else if (l->ino && unlinkat(dir, LOAD_FILE, 0) == 0)
+	else if (l->ino && discard_at(dir, LOAD_FILE, 0) == 0)
 		(void)fsync(dir);
 	_exit(0);
 }

@@ -5,11 +5,13 @@
  * others, so a file that has replaced another one gets the name, and the other one gets a suffix. */
 #include "cli/rescue/private.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <uthash.h>
 
 #include "common/base/bytes.h"
+#include "hint-server/catalog/trash.h"
 #include "common/base/mem.h"
 
 #define STEPS_MAX (ATTR_PATH_BYTES_MAX / 10)
@@ -358,7 +360,8 @@ static bool is_unnamed(struct rescue *r, file_id_t ino)
 
 	if (!sources_inode(r, ino, &inode))
 		return true;
-	return inode.fields.nlink == 0 && !inode.in_use && !(inode.fields.sharing & SHARING_SNAPSHOT);
+	return inode.fields.nlink == 0 && (!inode.in_use || inode.deleted) &&
+	       !(inode.fields.sharing & SHARING_SNAPSHOT);
 }
 
 static bool place_unnamed(struct tree *tree, struct plan *p)
@@ -399,6 +402,49 @@ static bool take_unnamed(struct tree *tree)
 		good = copy_file(tree, &plan) && place_unnamed(tree, &plan);
 		plan_free(r, &plan);
 	}
+	return good;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const file_id_t x = *(const file_id_t *)a, y = *(const file_id_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* The snapshots in the trash, and its clones that were never written: no disk lists those. */
+static bool take_deleted(struct tree *tree, const struct catalog_deleted *d)
+{
+	const struct wanted_name w = {{(const uint8_t *)d->name, (uint32_t)strlen(d->name)}, d->ino, NULL};
+	struct rescue *r = tree->r;
+	struct catalog_inode i;
+	struct folder *lost;
+	struct plan plan;
+	bool good;
+
+	if (d->unwanted || !sources_inode(r, d->ino, &i) ||
+	    !(i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE)) ||
+	    (is_unnamed(r, d->ino) && r->files && bsearch(&d->ino, r->file, r->files, sizeof(*r->file), by_id)))
+		return true;
+	r->expected++;
+	lost = lost_folder(tree, d->ino);
+	if (!lost || (i.fields.sharing & SHARING_SNAPSHOT && !r->snapshots))
+		return lost && leave_out(tree, lost, w);
+	plan_make(r, &plan, d->ino);
+	good = copy_file(tree, &plan);
+	plan.outcome.remarks |= REMARK_DELETED;
+	good = good && finish(tree, lost, w, plan.outcome, NULL);
+	plan_free(r, &plan);
+	return good;
+}
+
+static bool take_trash(struct tree *tree)
+{
+	struct catalog_deleted d = {0};
+	bool good = true;
+
+	while (good && tree->r->catalog && catalog_deleted_next(tree->r->catalog, &d))
+		good = take_deleted(tree, &d);
 	return good;
 }
 
@@ -457,7 +503,7 @@ bool names_rescue(struct rescue *r)
 	if (good) {
 		root->listed = r->catalog != NULL;
 		good = each_entry(&tree, take_dir) && take_unnamed(&tree) && each_entry(&tree, take_leaf) &&
-		       take_young_snapshots(&tree) && finish_dirs(&tree);
+		       take_trash(&tree) && take_young_snapshots(&tree) && finish_dirs(&tree);
 	}
 	target_discard(tree.t);
 	free_all(tree.dirs);

@@ -110,6 +110,7 @@ static enum ctl_exit finish(struct setup *s)
 	setup_say(s,
 	          "all files are lost with this machine until others have joined; distcloud status says more");
 	setup_say(s, "to get a mail when a problem begins or ends: distcloud notify set ADDRESS");
+	setup_say(s, "what is deleted is gone at once; distcloud policy set --trash 7d keeps it for a week");
 	if (!s->ctl.json)
 		printf("\nRun one of these lines as root on each further machine. Each is good once, for an\n"
 		       "hour, and opens the whole cluster: keep them secret. distcloud invite prints more.\n"

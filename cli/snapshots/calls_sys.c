@@ -23,7 +23,7 @@ const char *call_why(int rc)
 	case REFUSED_SNAPSHOT: return "it is a snapshot itself, and never changes";
 	case REFUSED_LIMIT:
 		return "a file has at most 256 snapshots, and at most 512 of its states are kept for "
-		       "clones; delete some";
+		       "clones; delete some, and run distcloud trash purge for those in the trash";
 	case REFUSED_DEPTH:
 		return "clones are at most four deep. Flatten it while no guest writes it: cp --sparse=always "
 		       "SOURCE FLAT makes a full copy, which can be cloned, or take its place";

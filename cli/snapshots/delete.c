@@ -1,6 +1,8 @@
 /* snapshot delete. */
 #include "cli/snapshots/private.h"
 
+#include "cli/trash/discard.h"
+
 /* The name goes first, and at once: a guest must never be rolled back to some of its disks. What an interrupted
  * command leaves is listed as "deleted.NUMBER", and can be deleted by that name. */
 static void take_name_away(const struct place *p, const struct taken *t, int dir, char name[NAME_MAX + 1])
@@ -25,7 +27,7 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 	if (rc == 0) {
 		take_name_away(p, t, dir, name);
 		for (unsigned i = 0; i < t->n; i++)
-			if (unlinkat(dir, t->file[i].name, 0) < 0 && errno != ENOENT)
+			if (discard_at(dir, t->file[i].name, 0) < 0 && errno != ENOENT)
 				rc = -errno;
 		if (fsync(dir) < 0 && errno != ESTALE && errno != ENOENT)
 			rc = -errno;

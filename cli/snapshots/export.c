@@ -1,6 +1,8 @@
 /* snapshot diff and snapshot export. */
 #include "cli/snapshots/chain.h"
 
+#include "cli/trash/discard.h"
+
 static const struct command_option option_since = {.name = "since", .has_value = true};
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
 static const struct command_option option_backing = {.name = "backing", .has_value = true};
@@ -377,7 +379,7 @@ static bool open_part(struct export *e)
 	left = openat(e->dir, e->part, O_WRONLY | OPEN_FILE);
 	busy = left >= 0 && flock(left, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK;
 	if (left >= 0 && !busy)
-		(void)unlinkat(e->dir, e->part, 0); /* or the open says why not */
+		(void)discard_at(e->dir, e->part, 0); /* or the open says why not */
 	shut(left);
 	e->fd = busy ? -1 : openat(e->dir, e->part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
 	if (e->fd < 0 && !busy)
@@ -410,7 +412,7 @@ static bool write_image(struct export *e, const char *what)
 		rc = give_name(e);
 	if (rc == 0)
 		return true;
-	(void)unlinkat(e->dir, e->part, 0);
+	(void)discard_at(e->dir, e->part, 0);
 	return fail("nothing is exported: cannot %s %s: %s", unread ? "read" : "write",
 	            shown(unread ? e->new.path : e->to, NULL), err_text(rc));
 }

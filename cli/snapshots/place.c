@@ -1,6 +1,7 @@
 /* Paths and names, and what lies below .snapshots. */
 #include "cli/snapshots/private.h"
 
+#include "cli/trash/discard.h"
 #include "common/base/text.h"
 
 #include <stdlib.h>
@@ -185,8 +186,8 @@ void place_tidy(const struct place *p, const char *name)
 {
 	const int all = place_snapshots(p);
 
-	if (all >= 0 && (unlinkat(all, name, AT_REMOVEDIR) == 0 || errno == ENOENT))
-		(void)unlinkat(p->fd, SNAPSHOTS_DIR, AT_REMOVEDIR); /* unless it has others */
+	if (all >= 0 && (discard_at(all, name, AT_REMOVEDIR) == 0 || errno == ENOENT))
+		(void)discard_at(p->fd, SNAPSHOTS_DIR, AT_REMOVEDIR); /* unless it has others */
 	shut(all);
 }
 

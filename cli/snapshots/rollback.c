@@ -5,6 +5,7 @@
  * can be repeated, also with another snapshot. */
 #include "cli/snapshots/private.h"
 
+#include "cli/trash/discard.h"
 #include "common/base/clock.h"
 
 #include <signal.h>
@@ -273,7 +274,7 @@ static int snapshot_now(const struct rollback *r, const struct disk *d)
 
 	request.file[0].source = d->member->facts.point.origin;
 	snprintf(name, sizeof(request.file[0].name), ROLLBACK_ENDING "-%" PRIu64, request.file[0].source);
-	(void)unlinkat(r->all, name, 0); /* of an interrupted run */
+	(void)discard_at(r->all, name, 0); /* of an interrupted run */
 	do {
 		char byte;
 
@@ -287,7 +288,7 @@ static int snapshot_now(const struct rollback *r, const struct disk *d)
 		return rc;
 	fd = openat(r->all, name, O_RDONLY | OPEN_FILE);
 	rc = fd < 0 ? -errno : fd;
-	(void)unlinkat(r->all, name, 0);
+	(void)discard_at(r->all, name, 0);
 	return rc;
 }
 

@@ -2,6 +2,7 @@
  * oldest. It goes by their number and never by their age, so no clock's jump makes them old. */
 #include "cli/snapshots/schedule.h"
 
+#include "cli/trash/discard.h"
 #include "common/base/text.h"
 
 #include <ctype.h>
@@ -185,8 +186,8 @@ static bool prune(const struct turn *t)
 			continue;
 		if (!exists(t->p, name)) {
 			if (seen > 0)
-				(void)unlinkat(dir, name,
-				               AT_REMOVEDIR); /* if a failed turn has left it empty */
+				(void)discard_at(dir, name,
+				                 AT_REMOVEDIR); /* if a failed turn has left it empty */
 		} else if (++seen > t->keep && !prune_one(t, name)) {
 			turn_judge(t->s, SCHEDULE_FAILED);
 			good = false;

@@ -187,6 +187,7 @@ static bool is_for_members(const char *verb)
 	static const char *const open[] = {"status", "project-list", "project-show", "why", "file-show", "file",
 	                                   "waits", "overview", "incidents", "forget", "cert-revoke", "stats",
 	                                   "durability-set", "durability-show", "durability-takeover",
+	                                   "trash-list", "trash-restore", "trash-purge",
 	                                   "local-files", "image-list"};
 
 	for (unsigned i = 0; i < ARRAY_LEN(open); i++)

@@ -98,12 +98,21 @@ struct ioctl_schedules {
 	uint8_t page[SCHEDULE_PAGE_BYTES];
 };
 
+/* On any directory: the inode does not go to the trash when it loses its last name. For its owner or root.
+ * It does nothing until the upgrade from 0.3.0 is finished. */
+struct ioctl_discard {
+	uint64_t ino;
+	uint32_t undo; /* 1: it is to be kept after all */
+	uint32_t unused;
+};
+
 #define IOCTL_SNAPSHOT _IOWR(0xDC, 0x40, struct ioctl_snapshot)
 #define IOCTL_ORIGIN _IOR(0xDC, 0x41, struct ioctl_origin)
 #define IOCTL_CHANGES _IOWR(0xDC, 0x42, struct ioctl_changes)
 #define IOCTL_FENCE _IOR(0xDC, 0x43, struct ioctl_fence)
 #define IOCTL_LAST_KNOWN _IOWR(0xDC, 0x44, struct ioctl_last_known)
 #define IOCTL_SCHEDULES _IOWR(0xDC, 0x45, struct ioctl_schedules)
+#define IOCTL_DISCARD _IOWR(0xDC, 0x48, struct ioctl_discard)
 
 static_assert(sizeof(struct ioctl_snapshot) == 8480 && sizeof(struct ioctl_changes) == 12328, "a format");
 static_assert(sizeof(struct ioctl_last_known) == 16376 && sizeof(struct ioctl_schedules) == 15024, "a format");

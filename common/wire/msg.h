@@ -28,6 +28,7 @@
 #include "common/wire/msg_sessions.h"
 #include "common/wire/msg_snapshots.h"
 #include "common/wire/msg_tls.h"
+#include "common/wire/msg_trash.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
 
@@ -88,8 +89,8 @@
 	M(recall_ack, 61, MSG_RECALL) \
 	M(holder_attr, 62, MSG_HOLDER_ATTR) \
 	M(holder_attr_reply, 63, MSG_HOLDER_ATTR_REPLY) \
-	M(orphan_check, 64, MSG_INOS) /* which of these are open there? */ \
-	M(orphan_answer, 65, MSG_INOS) /* those that are NOT open, and will not be */ \
+	M(orphan_check, 64, MSG_ORPHANS) /* which of these are open there? */ \
+	M(orphan_answer, 65, MSG_ORPHANS) /* those that are NOT open, and will not be */ \
 	M(lock_ready, 66, MSG_LOCK_READY) /* a waiting lock may be asked for again */ \
 	M(peer_attr, 67, MSG_PEER_ATTR) /* as holder_attr, from another access server */ \
 	M(peer_attr_reply, 68, MSG_PEER_ATTR_REPLY) \
@@ -149,7 +150,8 @@
 	M(op_reclaim, 110, MSG_OP_RECLAIM) /* -> r_lease or LOST */ \
 	M(op_lock, 111, MSG_LOCK) /* -> r_status; type F_UNLCK unlocks */ \
 	M(op_turn, 180, MSG_OP_TURN, 28) /* -> r_status: begins or ends a lock turn */ \
-	L(op_orphan_gone, 112, MSG_INOS) /* nobody has them open */ \
+	L(op_orphan_gone, 112, MSG_OP_ORPHAN_GONE) /* nobody has them open */ \
+	MSG_TRASH_CHANGES(M, L) \
 	L(op_drain, 113, MSG_OP_DRAIN) /* a core server leaves the map, or comes back */ \
 	L(op_shown, 114, MSG_OP_SHOWN) /* what core servers' heartbeats showed */ \
 	L(op_refused, 115, MSG_OP_REFUSED) /* in place of a change; no copy of it happens */ \

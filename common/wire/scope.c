@@ -94,6 +94,7 @@ static bool sources_are_own(project_t p, struct span files)
 	S(op_creates, new_are_own(p, m->files) && ALL_OWN(back, 8)) S(op_use, OWN(ino)) S(op_turn, OWN(ino)) \
 	S(op_quorums, ALL_OWN(files, QUORUM_CHANGE_BYTES)) S(op_machine, NEVER) S(op_log, OWN(ino)) \
 	S(op_usage, ITS_PROJECT && ALL_OWN(files, USAGE_BYTES)) S(op_pinned, OWN(ino)) \
+	S(op_discard, OWN(ino)) \
 	S(op_snapshot, OWN(dir) && sources_are_own(p, m->files)) S(op_fence, OWN(ino)) \
 	/* --- catalog: replies --- */ \
 	S(r_status, NEVER) S(r_inode, NEVER) S(r_dirents, NEVER) S(r_bytes, NEVER) S(r_session, NEVER) \

@@ -55,7 +55,7 @@ enum {
 	S(op_releases, ACCESS) S(op_reclaim, ACCESS) S(op_lock, ACCESS) S(op_move, ACCESS) \
 	S(op_hold, ACCESS) S(op_creates, ACCESS) S(op_use, ACCESS) S(op_quorums, ACCESS) S(op_machine, CORE) \
 	S(op_usage, ACCESS) S(op_log, ACCESS) S(op_snapshot, ACCESS) S(op_pinned, ACCESS) \
-	S(op_fence, ACCESS) S(op_turn, ACCESS) \
+	S(op_fence, ACCESS) S(op_discard, ACCESS) S(op_turn, ACCESS) \
 	/* --- catalog: replies --- */ \
 	S(r_status, HINT) S(r_inode, HINT) S(r_dirents, HINT) S(r_bytes, HINT) S(r_session, HINT) \
 	S(r_lease, HINT) S(r_lock, HINT) S(r_statfs, HINT) S(r_hold, HINT) S(r_share, HINT) S(r_loan, HINT) \

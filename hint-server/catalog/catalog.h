@@ -369,7 +369,8 @@ struct catalog_inode {
 	struct msg_r_inode fields;   /* reply fields zero, INODE_FIELDS set */
 	uint64_t parent;             /* directory: its parent; others: where a link was made last */
 	session_id_t holder;         /* of the exclusive lease; 0: nobody */
-	bool in_use;            /* it has a name, or snapshots or clones that need it */
+	bool in_use;            /* it has a name, is in the trash, or has snapshots or clones that need it */
+	bool deleted, kept;     /* its former name is known (trash.h); it is in the trash */
 	bool pins_due;          /* a holder has to see to its pins, */
 	bool pins_untold;       /* ... and the present one does not know that */
 	bool doubted;           /* readers of its snapshots wait for a clean release */
@@ -442,6 +443,8 @@ bool catalog_repair_next(struct catalog *c, uint64_t after, uint64_t *ino);
 bool catalog_work_next(struct catalog *c, uint64_t after, uint64_t *ino); /* those, and files with pins_due */
 /* The snapshots and clones that read from the file. */
 bool catalog_user_next(struct catalog *c, uint64_t origin, uint64_t after, uint64_t *ino);
+/* Of a snapshot: the pages that its origin retains, divided by the origin's pins. Else 0. */
+uint64_t catalog_snapshot_share(struct catalog *c, uint64_t ino);
 /* Files of a core server's new disk still have to be marked stale there: a few with each entry. */
 bool catalog_refilling(const struct catalog *c);
 
@@ -463,6 +466,11 @@ struct catalog_stats {
 void catalog_get_stats(const struct catalog *c, struct catalog_stats *out);
 
 /* --- upkeep --- */
+
+static inline bool catalog_nearly_full(uint64_t used, uint64_t total) /* as kv_space() gives them */
+{
+	return used >= total / 5 * 4;
+}
 
 /* The last restore (restore.h). All 0: there was none. */
 struct catalog_restored {

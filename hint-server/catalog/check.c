@@ -211,9 +211,9 @@ static void check_names(struct checker *k, struct totals *t)
 
 /* --- inodes --- */
 
-static bool is_orphan(const struct inode *i)
+static bool is_orphan(struct checker *k, const struct inode *i)
 {
-	return i->nlink == 0 && !(i->pinning & PIN_KEPT);
+	return i->nlink == 0 && !(i->pinning & PIN_KEPT) && !inode_kept(k->c, i);
 }
 
 static void check_links(struct checker *k, const struct seen *s)
@@ -229,7 +229,7 @@ static void check_links(struct checker *k, const struct seen *s)
 		       "directory %" PRIu64 ": %" PRIu64 " names", i->ino, s->links);
 		EXPECT(k, i->size == s->entries, "directory %" PRIu64 ": wrong size", i->ino);
 	}
-	EXPECT(k, is_orphan(i) == has(k, key1('o', i->ino)), "inode %" PRIu64 ": orphan index", i->ino);
+	EXPECT(k, is_orphan(k, i) == has(k, key1('o', i->ino)), "inode %" PRIu64 ": orphan index", i->ino);
 }
 
 static void check_stale(struct checker *k, const struct inode *i)
@@ -329,7 +329,7 @@ static void check_inodes(struct checker *k, struct totals *t)
 		check_flag(k, &s->i, XATTR_ACL, INO_ACL);
 		check_flag(k, &s->i, XATTR_DEFAULT_ACL, INO_DEFAULT_ACL);
 		t->holders += s->i.holder != 0;
-		t->orphans += is_orphan(&s->i);
+		t->orphans += is_orphan(k, &s->i);
 		t->damaged += (s->i.flags & INO_DAMAGED) != 0;
 		t->stale += (s->i.flags & INO_STALE) != 0;
 		check_quorums(k, &s->i, t);
@@ -513,6 +513,14 @@ static void check_snapshots(struct checker *k)
 	EXPECT(k, count(k, 'w') == due, "files whose pins are due");
 }
 
+static void check_trash(struct checker *k)
+{
+	uint64_t ino;
+	const char *fault = k->rc == 0 ? trash_fault(k->c, &ino) : NULL;
+
+	EXPECT(k, !fault, "trash, at inode %" PRIu64 ": %s", ino, fault);
+}
+
 /* --- servers, sessions, maps --- */
 
 static void check_sessions(struct checker *k)
@@ -663,6 +671,7 @@ int catalog_check(struct catalog *c, char *why, size_t size)
 	check_accepted(&k);
 	check_local(&k);
 	check_snapshots(&k);
+	check_trash(&k);
 	check_locks(&k, &totals);
 	check_left(&k, 'g');
 	check_left(&k, 'G');

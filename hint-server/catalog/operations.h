@@ -37,6 +37,11 @@ enum operation_slot { NO_SLOT, SLOT };
 	   .urgent = setattr_by_holder, .grant = grant_attributes) \
 	OP(op_setxattr,    r_status,  SLOT,    sets_xattr, NULL,         touch_xattr,  NULL) \
 	OP(op_orphan_gone, r_status,  NO_SLOT, NULL,       NULL,         NULL,         read_orphans) \
+	/* --- the trash --- */ \
+	OP(op_discard,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
+	OP(op_trash_purge, r_status,  NO_SLOT, NULL,       NULL,         NULL,         read_purged) \
+	OP(op_trash_restore, r_inode, NO_SLOT, NULL,       restore_names, touch_restore, NULL, \
+	   .applied = link_applied) \
 	/* --- directory delegations: op_creates changes only names that its sender holds --- */ \
 	OP(op_hold,        r_hold,    SLOT,    always,     NULL,         touch_hold,   NULL, \
 	   .busy = holds_shared) \

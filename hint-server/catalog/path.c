@@ -64,8 +64,10 @@ static int name_in(struct catalog *c, uint64_t dir, uint64_t ino, struct span *n
 	return -ENOENT;
 }
 
-int catalog_path_of(struct catalog *c, uint64_t ino, char *out, size_t size, unsigned *entries)
+/* former: deleted inodes count with the names that they had. */
+static int path_of(struct catalog *c, uint64_t ino, bool former, char *out, size_t size, unsigned *entries)
 {
+	struct catalog_deleted d;
 	size_t at = size;
 	struct span name;
 	struct inode i;
@@ -77,8 +79,13 @@ int catalog_path_of(struct catalog *c, uint64_t ino, char *out, size_t size, uns
 	for (unsigned n = 0; ino != FILE_ROOT && n < CATALOG_PATH_DEPTH_MAX; n++) {
 		int rc = -ENOENT;
 
-		if (inode_load(c, ino, &i) && i.nlink > 0)
+		if (former && catalog_deleted(c, ino, &d)) {
+			name = deleted_name(&d);
+			i.parent = d.dir;
+			rc = 0;
+		} else if (inode_load(c, ino, &i) && i.nlink > 0) {
 			rc = name_in(c, i.parent, ino, &name, entries);
+		}
 		if (rc)
 			return rc;
 		if (at < name.len + 1)
@@ -92,4 +99,14 @@ int catalog_path_of(struct catalog *c, uint64_t ino, char *out, size_t size, uns
 		out[--at] = '/';
 	memmove(out, out + at, size - at);
 	return ino == FILE_ROOT ? 0 : -ENAMETOOLONG;
+}
+
+int catalog_path_of(struct catalog *c, uint64_t ino, char *out, size_t size, unsigned *entries)
+{
+	return path_of(c, ino, false, out, size, entries);
+}
+
+int catalog_deleted_path(struct catalog *c, uint64_t ino, char *out, size_t size, unsigned *entries)
+{
+	return path_of(c, ino, true, out, size, entries);
 }

@@ -62,6 +62,11 @@ static bool read_orphans(struct catalog *c, const struct msg *m, struct catalog_
 	return read_next(c, m->op_orphan_gone.inos, a, take_inode);
 }
 
+static bool read_purged(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
+{
+	return read_next(c, m->op_trash_purge.inos, a, take_inode);
+}
+
 static bool read_creates(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
 {
 	return read_next(c, m->op_creates.files, a, take_new_file);

@@ -21,7 +21,8 @@
 	X(THIN, "thin", "one disk alone has some of it: it was being deleted, or was never synced") \
 	X(OLDER, "older", "a disk has a newer block than its replicas") \
 	X(WAITS, "waits", "too many of its disks are absent or new: it cannot be used until they are back") \
-	X(ACCEPTED, "accepted", "what only the absent or lost disks had of it is missing")
+	X(ACCEPTED, "accepted", "what only the absent or lost disks had of it is missing") \
+	X(TRASH, "trash", "it was deleted and in the trash, or still open, and is now in lost+found")
 
 enum restore_finding {
 #define X(name, ...) RESTORE_##name,

@@ -64,6 +64,10 @@ typedef enum status catalog_op(struct catalog *c, const struct msg *op,
 CATALOG_OPERATIONS(OP)
 #undef OP
 
+/* --- check_trash.c --- */
+
+const char *trash_fault(struct catalog *c, uint64_t *ino); /* what is wrong, of that inode; NULL: nothing */
+
 /* --- query.c --- */
 
 uint32_t dirents_bytes(const struct msg_q_readdir *q); /* the most that its answer has */

@@ -60,6 +60,12 @@ static unsigned purge_names(const struct msg *m, struct catalog_name *out)
 	return 1;
 }
 
+static unsigned restore_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_trash_restore.dir, m->op_trash_restore.name};
+	return 1;
+}
+
 /* --- inodes --- */
 
 struct touches {
@@ -188,6 +194,13 @@ static void touch_link(struct touches *t, const struct msg *m)
 	touch(t, m->op_link.dir, RECALL_META);
 	touch(t, m->op_link.ino, RECALL_META);
 	touch_links(t, m->op_link.ino);
+}
+
+static void touch_restore(struct touches *t, const struct msg *m)
+{
+	touch_group(t, m->op_trash_restore.ino, m->op_trash_restore.dir);
+	touch(t, m->op_trash_restore.dir, RECALL_META);
+	touch(t, m->op_trash_restore.ino, RECALL_META);
 }
 
 static void touch_names(struct touches *t, const struct msg *m)

@@ -277,6 +277,9 @@ void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room 
 	X(NUMBER, local_groups, "durability.groups") \
 	X(NUMBER, local_waiting, "durability.waiting_files") \
 	X(NUMBER, local_behind_ms, "durability.behind_ms") \
+	X(NUMBER, trash_keep_s, "trash.keep_s") /* 0: it is off */ \
+	X(NUMBER, trash_entries, "trash.entries") \
+	X(NUMBER, trash_bytes, "trash.bytes") \
 	X(EXISTS, drill_scheduled, "drill.schedule") \
 	X(EXISTS, drill_running, "drill.running") \
 	X(NUMBER, drill_passed_ms, "drill.passed.time_ms") \

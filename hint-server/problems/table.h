@@ -392,6 +392,25 @@
 	X(GUEST_BACKUP_INCOMPLETE, "guest-backup-incomplete", NOTICE, NOTHING, \
 	  "the nightly backup of {name} by {host}{more} lacks parts of a guest, such as of {detail}", \
 	  "move them into its directory, or back them up otherwise; distcloud backup list TARGET names them") \
+	/* --- deleted files --- */ \
+	X(DELETED_IN_USE, "deleted-in-use", WARNING, NOTHING, \
+	  "{name}{more} was deleted, but is still in use", \
+	  "if a guest runs on it, give it its name back with distcloud trash restore PATH before that " \
+	  "guest stops; otherwise end the program that has it (lsof +L1)") \
+	X(TRASH_GIVES_WAY, "trash-gives-way", WARNING, NOTHING, \
+	  "the trash has given up files before their time in the last hour: {detail}", \
+	  "restore what you need now, see distcloud trash list; then add space, or delete files") \
+	X(TRASH_OVER_QUOTA, "trash-over-quota", WARNING, NOTHING, \
+	  "the trash of project {name} has given up files before their time in the last hour: {detail}", \
+	  "restore what you need now, see distcloud trash list; then raise the quota, or delete files") \
+	X(TRASH_CROWDED, "trash-crowded", NOTICE, NOTHING, \
+	  "the trash has given up files before their time in the last hour, small ones first: it keeps " \
+	  "{n} entries at most", \
+	  "") \
+	X(TRASH_IN_THE_WAY, "trash-in-the-way", WARNING, NOTHING, \
+	  "{name} is in the trash, and {detail}", \
+	  "if nobody needs it, run distcloud trash purge PATH; otherwise distcloud trash restore PATH, " \
+	  "and see the other problems") \
 	/* --- drills --- */ \
 	X(DRILL_RUNNING, "drill-running", NOTICE, NOTHING, \
 	  "a drill is running, from {name} ({detail})", \

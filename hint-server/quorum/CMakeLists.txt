@@ -10,6 +10,7 @@ dc_library(dc_quorum
 	admin/project.c admin/project_show.c admin/purge.c admin/rebuilds.c admin/drill.c admin/health_drill.c
 	admin/auto_rebuild.c admin/auto_rebuild_plan.c admin/health_rebuild.c
 	admin/health_backups.c
+	admin/health_trash.c admin/trash.c jobs/images_in_use.c jobs/trash.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
 	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/shares.c jobs/stalls.c jobs/takeovers.c
 	jobs/verdict.c jobs/votes.c

@@ -46,6 +46,7 @@ struct hint_config {
 	uint64_t snapshot_entries;     /* log entries between snapshots; default 16384 */
 	uint64_t reserve_bytes;        /* reserved in the file system for the catalog to grow; default 8 MiB */
 	unsigned requests_max;         /* waiting at the same time; default 16384 */
+	unsigned trash_entries_max;    /* default 100000 */
 	unsigned holds_max;            /* shared leases of a session; default 393216 */
 	uint64_t log_bytes;            /* of the voter's log file at least; default 64 MiB */
 	uint8_t first_level;           /* for hint_format(); 0: the oldest, as on real servers (level.c) */

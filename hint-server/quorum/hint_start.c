@@ -154,6 +154,8 @@ static void set_defaults(struct hint_config *c)
 		c->reserve_bytes = 8u << 20;
 	if (!c->requests_max)
 		c->requests_max = REQUESTS_MAX;
+	if (!c->trash_entries_max)
+		c->trash_entries_max = 100000;
 	if (!c->holds_max)
 		c->holds_max = HOLDS_MAX;
 	if (!c->log_bytes)

@@ -437,6 +437,13 @@ TESTS = [
             soak("backup-nights", "thirty nights of backups, with guests that change and runs that are killed", env="SEED={seed}"),
             needs="qemu-img strace faketime"),
     *script("snapshots/exports.py", quick("exports", 10, "P13", megabytes=400), needs="qemu-img"),
+    *script("snapshots/trash.py",
+            quick("trash", 15, "", megabytes=300),
+            full("trash_mistakes", 40, words="mistakes", needs="rsync", megabytes=400),
+            full("trash_lost", 20, words="lost", megabytes=400),
+            soak("trash-space", "the trash gives way to a neighbour and to a quota, and is drained", words="space"),
+            soak("trash-warning", "guests run on deleted images, by the mount and by NBD", words="warning"),
+            needs="qemu-io"),
     *script("snapshots/snapshots_lost.py", full("snapshots_lost", 40, megabytes=600)),
 
     *script("vm/rescue_guest.py",

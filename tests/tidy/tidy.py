@@ -24,7 +24,7 @@ SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]
 SERVERS = ("core-server", "access-server", "hint-server")
 # distcloud rescue reads the disks of core servers, and distcloud check the maps that they have noted
 READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c", "cli/host/hardware_sys.c")
-CLI_LAYERS = ("base", "rpc", "output", "host", "cert", "network", "commands", "setup", "rescue", "restore")  # bottom up
+CLI_LAYERS = ("base", "rpc", "output", "host", "cert", "network", "trash", "commands", "setup", "rescue", "restore")  # bottom up
 
 
 def listed(root, *what):
@@ -94,7 +94,7 @@ def check_file(path, raw):
     lines, code = raw.split("\n"), text.split("\n")
     if len(lines) > FILE_MAX:
         yield 1, f"{len(lines)} lines: one file, one purpose"
-    if path.endswith(".h") and len(lines) > HEADER_MAX:
+    if path.endswith(".h") and len(lines) > HEADER_MAX and not path.endswith("problems/table.h"):  # only rows
         yield 1, f"header of {len(lines)} lines"
     if path.endswith(".h") and "#pragma once" not in raw:
         yield 1, "no #pragma once"

@@ -24,6 +24,8 @@ struct known {
 	char *name;                  /* NULL: not looked up yet */
 	uint32_t mode;               /* only the file type is used */
 	bool deleted;                /* it has no name any more */
+	bool dead;                   /* a directory that this kernel has removed */
+	uint32_t generation;         /* as the kernel is told: see known_add() */
 	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
 	struct told_name *names;     /* told_names_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
@@ -69,6 +71,9 @@ struct known *known_add(struct fs *fs, const struct msg_r_inode *a);
 void known_set_type(struct known *k, uint32_t mode);
 void known_set_place(struct known *k, uint64_t dir, struct span name); /* of a directory */
 struct stat stat_of(const struct msg_r_inode *a);
+void known_set_deleted(struct known *k);
+void known_removed(struct fs *fs, uint64_t ino); /* by a call of this kernel */
+uint32_t known_generation(struct fs *fs, const struct msg_r_inode *a);
 void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups);
 void known_free(struct fs *fs);
 struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does not know it */

@@ -116,7 +116,33 @@ struct known *known_add(struct fs *fs, const struct msg_r_inode *a)
 		fs->stats.inodes_known++;
 	}
 	k->lookups++;
+	/* It is back from the trash. The kernel never uses a removed directory again, and keeps it while a
+	 * process is in it. Another generation makes it take a new inode. */
+	if (a->nlink > 0) {
+		k->generation += k->dead;
+		k->deleted = k->dead = false;
+	}
 	return added;
+}
+
+void known_set_deleted(struct known *k)
+{
+	k->deleted = true;
+}
+
+void known_removed(struct fs *fs, uint64_t ino)
+{
+	struct known *k = ino ? known_find(fs, ino) : NULL;
+
+	if (k && S_ISDIR(k->mode))
+		k->dead = true;
+}
+
+uint32_t known_generation(struct fs *fs, const struct msg_r_inode *a)
+{
+	const struct known *k = S_ISDIR(a->mode) ? known_find(fs, a->ino) : NULL;
+
+	return k ? k->generation + (k->dead && a->nlink > 0) : 0;
 }
 
 void known_set_type(struct known *k, uint32_t mode)
@@ -170,6 +196,8 @@ static bool is_quiet(const struct fs *fs, const struct known *k)
 	if (k->reading || k->writing || k->cutting || k->changing || k->appends || k->appending || k->changers)
 		return false;
 	if (k->recall || k->emptying || k->leftovers || k->tails.list || k->deleted || k->lookups > UINT32_MAX)
+		return false;
+	if (k->dead || k->generation)
 		return false;
 	/* An older answer could still come, and must not replace what the kernel was told since. */
 	return !fs->calls || fs->calls->number > k->newest.told;

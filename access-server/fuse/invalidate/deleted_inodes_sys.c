@@ -13,7 +13,7 @@
 
 static int forget_directory(struct fs *fs, const struct known *k)
 {
-	const struct asked a = {.ino = k->ino, .what = ASK_NAME};
+	const struct asked a = {.ino = k->ino, .generation = k->generation, .what = ASK_NAME};
 	const struct known *above = k->name ? known_find(fs, k->dir) : NULL;
 
 	if (above && above->deleted)
@@ -34,7 +34,7 @@ int unused_forget(void *ctx, uint64_t ino)
 		return 0;
 	if (k->adopted && !S_ISDIR(k->mode)) /* its names are not known */
 		forget_by_remount(fs);
-	k->deleted = true;
+	known_set_deleted(k);
 	if (S_ISDIR(k->mode))
 		return forget_directory(fs, k);
 	for (const struct told_name *t = k->names; t; t = t->next)

@@ -81,6 +81,7 @@ static void put_plus(struct fs *fs, struct out *o, const struct entry *e, const 
 
 	if (plus->attr.ino)
 		p = (struct fuse_entry_param){.ino = plus->attr.ino,
+		                              .generation = known_generation(fs, &plus->attr),
 		                              .attr = stat_of(&plus->attr),
 		                              .attr_timeout = valid,
 		                              .entry_timeout = seconds(plus->entry_valid)};

@@ -16,6 +16,7 @@ struct ioctl_call {
 		struct ioctl_changes changes;
 		struct ioctl_last_known known;
 		struct ioctl_schedules schedules;
+		struct ioctl_discard discard;
 	};
 };
 
@@ -200,6 +201,22 @@ static void schedules(fuse_req_t fuse, fuse_ino_t dir, const void *in)
 	call_post(c, reply_schedules);
 }
 
+static void reply_discard(struct call *c)
+{
+	reply(c, &ioctl_of(c)->discard, sizeof(struct ioctl_discard));
+}
+
+static void discard(fuse_req_t fuse, fuse_ino_t dir, const void *in)
+{
+	struct call *c = ioctl_new(fuse, VOL_DISCARD, dir);
+	struct ioctl_discard *arg = &ioctl_of(c)->discard;
+
+	memcpy(arg, in, sizeof(*arg));
+	c->req.new_ino = arg->ino;
+	c->req.valid = arg->undo;
+	call_post(c, reply_discard);
+}
+
 void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, struct fuse_file_info *fi,
               unsigned flags, const void *in, size_t in_len, size_t out_len)
 {
@@ -214,6 +231,8 @@ void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, s
 		last_known(fuse, ino, in);
 	else if (whole && dir && cmd == IOCTL_SCHEDULES)
 		schedules(fuse, ino, in);
+	else if (whole && dir && cmd == IOCTL_DISCARD)
+		discard(fuse, ino, in);
 	else if (whole && !dir && cmd == IOCTL_CHANGES)
 		changes(fuse, ino, fh_handle(fi->fh), in);
 	else if (whole && !dir && cmd == IOCTL_FENCE)

@@ -149,7 +149,7 @@ static void op_unlink(fuse_req_t fuse, fuse_ino_t dir, const char *name)
 
 static void op_rmdir(fuse_req_t fuse, fuse_ino_t dir, const char *name)
 {
-	call_post(call_named(fuse, VOL_RMDIR, dir, name, 0), reply_none);
+	call_post(call_named(fuse, VOL_RMDIR, dir, name, 0), reply_rmdir);
 }
 
 static void op_rename(fuse_req_t fuse, fuse_ino_t dir, const char *name, fuse_ino_t new_dir,

@@ -39,11 +39,19 @@ void reply_none(struct call *c)
 	fuse_reply_err(c->fuse, fs_errno(c->req.rc));
 }
 
+void reply_rmdir(struct call *c)
+{
+	if (c->req.rc == 0)
+		known_removed(c->fs, c->req.attr.ino);
+	reply_none(c);
+}
+
 void reply_rename(struct call *c)
 {
 	const struct vol_req *r = &c->req;
 
 	if (r->rc == 0) {
+		known_removed(c->fs, r->replaced_ino);
 		place_moved(c);
 		names_told(c->fs, r->attr.ino, r->new_ino, r->new_name);
 		names_told(c->fs, r->exchanged_ino, r->ino, r->name);
@@ -95,6 +103,7 @@ void reply_entry(struct call *c)
 	size_introduce(c, &c->req.attr);
 	e = entry_of(&c->req);
 	e.attr_timeout = attr_seconds(c->fs, e.ino, c->req.attr_valid);
+	e.generation = known_generation(c->fs, &c->req.attr);
 	place_told(c);
 	names_told(c->fs, e.ino, c->req.ino, c->req.name);
 	if (fuse_reply_entry(c->fuse, &e) == -ENOENT)

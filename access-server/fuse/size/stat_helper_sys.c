@@ -17,17 +17,17 @@
 #define FILE_HANDLE_WORDS 3
 #define FILE_HANDLE_FUSE 0x81 /* FILEID_INO64_GEN of the kernel */
 
-/* The handle that name_to_handle_at(2) gives for a file of a FUSE mount. Every generation is 0 here. */
+/* The handle that name_to_handle_at(2) gives for a file of a FUSE mount. */
 struct fuse_file_handle {
 	struct file_handle head;
 	uint32_t word[FILE_HANDLE_WORDS];
 };
 
-static int open_inode(const char *path, uint64_t ino)
+static int open_inode(const char *path, uint64_t ino, uint32_t generation)
 {
 	struct fuse_file_handle h = {
 		.head = {.handle_bytes = sizeof(h.word), .handle_type = FILE_HANDLE_FUSE},
-		.word = {(uint32_t)(ino >> 32), (uint32_t)ino},
+		.word = {(uint32_t)(ino >> 32), (uint32_t)ino, generation},
 	};
 	/* An open descriptor would keep the mount busy when it is unmounted. */
 	int root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd, error;
@@ -100,7 +100,7 @@ static int remount(const char *path, dev_t device)
 
 static void answer(const char *path, struct asked *q)
 {
-	int fd = open_inode(path, q->ino);
+	int fd = open_inode(path, q->ino, (uint32_t)q->generation);
 
 	if (fd < 0) {
 		q->rc = fd;

@@ -30,6 +30,7 @@ struct asked {
 	uint32_t what; /* enum ask */
 	uint32_t callers; /* passed back unchanged */
 	uint32_t by;   /* answer: which asker */
+	uint64_t generation; /* that the kernel was told; 0 for all but restored directories */
 };
 
 struct askers {

@@ -83,6 +83,7 @@ struct file_lease {
 	bool releasing; /* being released because there are too many (lease_bound()) */
 
 	session_id_t orphan_of; /* the session in which the leader asked, and it was in use; 0: not asked */
+	uint64_t orphan_seen;   /* ... and `seen` of that question */
 	bool gone;              /* deleted, and this server has said that it does not use it */
 };
 
@@ -160,4 +161,5 @@ void spare_check_arrived(struct volume *v, const struct msg *m);
 
 void orphan_check_arrived(struct volume *v, const struct msg *m);
 void orphan_forgotten(struct file *f);
+void orphan_step(struct file *f); /* of one that the leader has asked about: it may have a name again */
 void orphan_ask(struct file *f, struct vol_req *req); /* whether a file that is `gone` has a name again */

@@ -46,11 +46,12 @@ void file_deleted(struct file *f)
 	}
 }
 
-static void answer_orphans(struct volume *v, uint64_t id, const uint8_t *inos, uint32_t len)
+static void answer_orphans(struct volume *v, uint64_t id, uint64_t seen, const uint8_t *inos, uint32_t len)
 {
 	struct msg reply = {.type = MSG_TYPE_orphan_answer, .dst = SERVER_LEADER, .id = id};
 
 	reply.orphan_answer.session = session_id(v->session);
+	reply.orphan_answer.seen = seen;
 	reply.orphan_answer.inos = (struct span){inos, len};
 	vol_send(v, &reply);
 }
@@ -72,15 +73,17 @@ void orphan_check_arrived(struct volume *v, const struct msg *m)
 		struct file *f = fronts_find(v, ino);
 
 		if (f ? !file_give_up_orphan(f) : names_may_be_ours(v, ino)) {
-			if (f)
+			if (f) {
 				f->lease.orphan_of = m->orphan_check.session;
+				f->lease.orphan_seen = m->orphan_check.seen;
+			}
 			continue;
 		}
 		memcpy(out + len, in.p + i, 8);
 		len += 8;
 	}
 	if (len > 0)
-		answer_orphans(v, m->id, out, len);
+		answer_orphans(v, m->id, m->orphan_check.seen, out, len);
 	mem_free(out);
 }
 
@@ -88,12 +91,20 @@ void orphan_check_arrived(struct volume *v, const struct msg *m)
 void orphan_forgotten(struct file *f)
 {
 	struct volume *v = f->v;
+	const uint64_t seen = f->lease.orphan_seen;
 	uint8_t ino[8];
 
 	if (f->lease.orphan_of != session_id(v->session) || !file_give_up_orphan(f))
 		return;
 	put_u64le(ino, f->ino);
-	answer_orphans(v, 0, ino, sizeof(ino));
+	answer_orphans(v, 0, seen, ino, sizeof(ino));
+}
+
+/* What is known here may be older than the deletion. Then the leader just asks again. */
+void orphan_step(struct file *f)
+{
+	if (f->names.meta && f->inode.catalog.nlink > 0)
+		f->lease.orphan_of = 0;
 }
 
 /* The catalog's answer to orphan_ask(). */
@@ -110,8 +121,8 @@ static void on_gone_asked(struct file *f, struct vol_req *req)
 		file_requeue(f, req);
 }
 
-/* This server has said that it does not use the deleted file. But it may have got a name since, if it was
- * created without one. Only the catalog knows. */
+/* This server has said that it does not use the deleted file. But it may have got a name since, from the
+ * trash or because it was created without one. Only the catalog knows. */
 void orphan_ask(struct file *f, struct vol_req *req)
 {
 	rs(req)->n = ticket_take(f->v);

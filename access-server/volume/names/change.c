@@ -1,6 +1,7 @@
 /* Changes of the namespace. The leader recalls what others have cached before it proposes one; our
  * own cache follows from the reply. */
 #include "access-server/volume/names/deleg.h"
+#include "access-server/volume/rights.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -375,6 +376,27 @@ void names_unlink(struct volume *v, struct vol_req *req)
 	op->ask.op_unlink.rmdir = req->op == VOL_RMDIR;
 	op->ask.op_unlink.now = v->env->wall(v->env);
 	send_change(op);
+}
+
+static void on_discard(struct name_op *op, const struct msg *m)
+{
+	op_end(op, vol_status_errno(m->r_status.status));
+}
+
+/* Of req->new_ino, which is in the project of req->ino. req->valid: 1 takes the mark back. */
+void names_discard(struct volume *v, struct vol_req *req)
+{
+	struct name_op *op;
+
+	if (v->env->levels.cluster < LEVEL_TRASH || file_project(req->new_ino) != file_project(req->ino)) {
+		vol_complete(v, req, v->env->levels.cluster < LEVEL_TRASH ? 0 : -EXDEV);
+		return;
+	}
+	op = op_new(v, req, on_discard);
+	op->ask.type = MSG_TYPE_op_discard;
+	op->ask.op_discard =
+		(struct msg_op_discard){.ino = req->new_ino, .uid = req->who->uid, .undo = req->valid != 0};
+	op_send(op);
 }
 
 /* --- rename --- */

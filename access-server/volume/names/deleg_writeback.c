@@ -402,6 +402,8 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 		return inodes_entered(v, m->op_usage.files, USAGE_BYTES);
 	case REQUEST_q_base:
 		return deleg_in_catalog(v, m->q_base.ino);
+	case REQUEST_op_discard:
+		return deleg_in_catalog(v, m->op_discard.ino);
 	case REQUEST_op_pinned:
 		return deleg_in_catalog(v, m->op_pinned.ino);
 	case REQUEST_q_schedules:

@@ -43,6 +43,8 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 	if (late || !leases)
 		return f;
 	if (r->meta) {
+		if (r->nlink > 0)
+			f->names.unlinked_at = 0; /* it may have been restored from the trash */
 		f->names.meta = true;
 		f->names.holder = r->holder;
 	}

@@ -226,6 +226,7 @@ void names_snapshot(struct volume *v, struct vol_req *req);
 void names_origin(struct volume *v, struct vol_req *req);
 void names_fence(struct volume *v, struct vol_req *req);
 void names_schedules(struct volume *v, struct vol_req *req);
+void names_discard(struct volume *v, struct vol_req *req);
 void names_last_known(struct volume *v, struct vol_req *req);
 void names_create(struct volume *v, struct vol_req *req);
 /* For a file that was created here: completes the request as if the catalog had answered with `r`. */

@@ -336,6 +336,7 @@ static void (*const submits[])(struct volume *v, struct vol_req *req) = {
         [VOL_ORIGIN] = names_origin,
         [VOL_FENCE] = names_fence,
         [VOL_SCHEDULES] = names_schedules,
+        [VOL_DISCARD] = names_discard,
         [VOL_LAST_KNOWN] = names_last_known,
 };
 

@@ -93,6 +93,8 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 		return STATUS_BAD_PAGE;
 	if (i.holder != 0 && i.holder != op->session)
 		return STATUS_BUSY;
+	if (op->mode == LEASE_EXCLUSIVE && !op->repair && op->use == USE_WRITE)
+		trash_reopen(c, &i);
 	if (i.holder == op->session && op->above <= i.epoch) {
 		if (uses_known(c) && op->use != USE_LOOK) {
 			uses_note(c, &i, (enum file_use)op->use);
@@ -311,6 +313,7 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 		give_back(c, &i);
 		refill_keep(c, &i);
 	}
+	trash_reopen(c, &i); /* it was taken for closed when that session had ended */
 	/* A server that names its role announces its next use. */
 	if (i.holder == op->session || op->locks.len > 0)
 		uses_note(c, &i, i.holder == op->session && op->role == RECLAIM_ANY ? USE_WRITE : USE_LOOK);

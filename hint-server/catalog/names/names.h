@@ -21,6 +21,11 @@ bool mode_gives_rights(const struct inode *i, uint32_t mode);
  * knows about them from its lease: so they can only be set while nobody else holds one. */
 bool held_by_other(const struct inode *i, session_id_t session);
 
+/* --- op_orphan.c --- */
+
+/* A deleted inode names the directory no more. If that stayed only for such inodes, it may go now. */
+void deleted_left(struct catalog *c, uint64_t dir);
+
 /* --- schedules.c --- */
 
 void schedules_follow(struct catalog *c, uint64_t ino, struct span name); /* that attribute has changed */

@@ -176,6 +176,7 @@ static enum status take_out(struct catalog *c, const struct new_file *f, struct 
 	dir->nlink -= inode_is(&i, S_IFDIR);
 	dir->mtime = dir->ctime = f->now;
 	inode_drop_link(c, &i, f->now);
+	deleted_note(c, &i, f->dir, f->name, f->now);
 	inode_store(c, &i);
 	return STATUS_OK;
 }

@@ -59,6 +59,7 @@ enum status op_unlink(struct catalog *c, const struct msg *m, struct catalog_rep
 		dir.nlink--;
 	touch_dir(&dir, op->now);
 	inode_drop_link(c, &i, op->now);
+	deleted_note(c, &i, op->dir, op->name, op->now);
 	inode_store(c, &dir);
 	inode_store(c, &i);
 	reply_inode(&reply->m.r_inode, &i);
@@ -155,6 +156,7 @@ static void move(struct catalog *c, struct side *from, struct side *to, uint64_t
 	if (is_dir(to))
 		to->dir->nlink--;
 	inode_drop_link(c, &to->inode, now);
+	deleted_note(c, &to->inode, to->dir->ino, to->name, now);
 	inode_store(c, &to->inode);
 }
 

@@ -190,7 +190,7 @@ static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 	struct inode i;
 
 	if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG) || i.sharing & SHARING_SNAPSHOT ||
-	    (!inode_in_use(c, &i) && !inode_nameless(c, &i)))
+	    (!inode_in_use(c, &i) && !inode_nameless(c, &i) && !inode_deleted(c, &i)))
 		return;
 	i.whole = 0;
 	pins_due(c, &i);

@@ -3,6 +3,7 @@
 
 #include "common/wire/snapshot.h"
 #include "hint-server/catalog/state.h"
+#include "hint-server/catalog/trash.h"
 
 /* --- db.c: keys and raw access --- */
 
@@ -143,7 +144,7 @@ bool inode_pinned(struct catalog *c, const struct inode *i);
 bool inode_in_use(struct catalog *c, const struct inode *i); /* as in struct catalog_inode */
 bool pin_find(struct catalog *c, uint64_t origin, uint64_t after, struct pin *out); /* the next above `after` */
 unsigned pins_count(struct catalog *c, uint64_t origin);
-unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted); /* which still pin */
+unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_open); /* none of the trash */
 void pins_follow(struct catalog *c, struct inode *i, bool exists); /* index 'w', for inode_store() */
 void pins_due(struct catalog *c, struct inode *i); /* if it has any: some core server may lack their list */
 void pins_keep(struct catalog *c, struct inode *i); /* an orphan that nobody has open stays for its pins */
@@ -153,6 +154,30 @@ void pins_keep(struct catalog *c, struct inode *i); /* an orphan that nobody has
 void pins_tell(struct catalog *c, const struct inode *i, struct msg_r_lease *r, uint8_t *out);
 void pins_released(struct catalog *c, struct inode *i, const struct msg_op_release *op); /* after all else */
 void pins_lose(struct catalog *c, const struct inode *i); /* its loss is accepted (trap S14) */
+
+/* --- deleted.c: the states are in trash.h. None of these changes an inode. --- */
+
+static inline struct span deleted_name(const struct catalog_deleted *d)
+{
+	return (struct span){(const uint8_t *)d->name, (uint32_t)strlen(d->name)};
+}
+
+bool inode_deleted(struct catalog *c, const struct inode *i); /* open or kept, with a record of its name */
+bool inode_kept(struct catalog *c, const struct inode *i);
+bool deleted_any_in(struct catalog *c, const struct inode *dir);
+/* After inode_drop_link(): records the name, if that was the last one. */
+void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct span name, uint64_t now);
+/* It becomes an orphan without a record. undone: it is about to get a name. */
+void deleted_forget(struct catalog *c, const struct inode *i, struct catalog_deleted *d, bool undone);
+void trash_mark_unwanted(struct catalog *c, uint64_t ino, bool unwanted); /* while it has a name */
+void trash_keep(struct catalog *c, const struct inode *i, struct catalog_deleted *d);
+void trash_reopen(struct catalog *c, const struct inode *i); /* if it is kept: somebody uses it after all */
+void trash_follow(struct catalog *c, const struct inode *i); /* if it is kept: its queue and its sum */
+void trash_set_clock(struct catalog *c, uint64_t clock);     /* unless it is further */
+struct catalog_trash trash_load(struct catalog *c, project_t project);
+void trash_store(struct catalog *c, const struct catalog_trash *t);
+enum trash_queue trash_queue_for(struct catalog *c, const struct inode *i);
+struct key trash_queue_key(const struct trash_place *at);
 
 /* --- quorums.c --- */
 

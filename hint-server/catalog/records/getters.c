@@ -83,6 +83,8 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out)
 		.parent = i.parent,
 		.holder = i.holder,
 		.in_use = inode_in_use(c, &i),
+		.deleted = inode_deleted(c, &i),
+		.kept = inode_kept(c, &i),
 		.pins_due = i.pinning & (PIN_DUE | PIN_FREE) && !c->restored.open,
 		.pins_untold = i.pinning & PIN_UNTOLD && !c->restored.open,
 		.doubted = i.pinning & PIN_DOUBTED,

@@ -127,6 +127,8 @@ void inode_store(struct catalog *c, struct inode *i)
 		usage_follow(c, i->ino, i);
 	set_repair(c, i, wants_repair(i));
 	pins_follow(c, i, true);
+	if (i->nlink == 0)
+		trash_follow(c, i);
 	i->state = inode_state(i);
 	end = put_inode(i, bytes);
 	if (!uses_assumed(i) || i->generation || i->sharing)

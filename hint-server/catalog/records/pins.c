@@ -71,7 +71,7 @@ bool inode_pinned(struct catalog *c, const struct inode *i)
 
 bool inode_in_use(struct catalog *c, const struct inode *i)
 {
-	return i->nlink > 0 || inode_pinned(c, i);
+	return i->nlink > 0 || inode_pinned(c, i) || inode_kept(c, i);
 }
 
 bool catalog_user_next(struct catalog *c, uint64_t origin, uint64_t after, uint64_t *ino)
@@ -79,7 +79,7 @@ bool catalog_user_next(struct catalog *c, uint64_t origin, uint64_t after, uint6
 	return db_next2(c, 'U', origin, after, ino);
 }
 
-unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted)
+unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_open)
 {
 	unsigned n = 0;
 	struct kv_span v;
@@ -89,9 +89,22 @@ unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted)
 		const struct key k = key2('U', origin, ino);
 
 		if (db_get(c, &k, &v) && v.len == 1 && *(const uint8_t *)v.p && inode_load(c, ino, &i))
-			n += i.nlink > 0 || also_deleted;
+			n += i.nlink > 0 || (also_open && !inode_kept(c, &i));
 	}
 	return n;
+}
+
+uint64_t catalog_snapshot_share(struct catalog *c, uint64_t ino)
+{
+	struct inode i;
+	struct base b;
+
+	if (!inode_load(c, ino, &i) || !(i.sharing & SHARING_SNAPSHOT) || !base_load(c, &i, &b, NULL) ||
+	    !inode_load(c, b.layer[0].origin, &i))
+		return 0;
+	const unsigned pins = pins_count(c, i.ino);
+
+	return DIV_UP(i.retained + (i.pinning & PIN_KEPT ? i.pages : 0), MAX(pins, 1u));
 }
 
 /* --- what is due --- */

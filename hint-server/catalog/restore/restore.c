@@ -243,12 +243,14 @@ static void rewrite(struct restore *r)
 	end_sessions(r);
 	maps_renumber(r);
 	projects_restore(r);
+	names_for_deleted(r);
 	files_restore(r);
 	if (r->rc < 0)
 		return;
 	begin_incarnation(r);
 	snapshots_restore(r);
 	names_restore(r);
+	names_tell_deleted(r);
 	maps_release(r);
 	const struct catalog_restored restored = {
 		.open = true,
@@ -306,6 +308,11 @@ int catalog_restore(struct catalog *c, const struct restore_order *order, const 
 		mem_free(r.entry[i].path);
 		history_free(r.entry[i].history);
 	}
+	for (size_t i = 0; i < r.undeleteds; i++) {
+		mem_free(r.undeleted[i].path);
+		mem_free(r.undeleted[i].was);
+	}
+	mem_free(r.undeleted);
 	mem_free(r.core);
 	mem_free(r.map);
 	mem_free(r.given);

@@ -3,6 +3,7 @@
  * A file is not put where its attribute record says: it may have been renamed since, or over a file that is
  * still there. The record's name becomes part of the new one, and its path goes into the report. Each project
  * has a lost+found of its own. */
+#include "hint-server/catalog/path.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
@@ -13,6 +14,8 @@
 
 #define FOLDER "lost+found"
 #define DEPTH_MAX 2048
+#define PATH_BYTES 4096
+#define ENTRIES_LOOKED_AT 20000u
 
 struct name {
 	uint64_t ino, dir;
@@ -164,7 +167,7 @@ static bool find_folder(struct names *all, project_t project)
 	return true;
 }
 
-/* Returns its path. */
+/* Returns its path below the top directory of its project. */
 static char *put_in_folder(struct names *all, struct inode *i, const char *was)
 {
 	const char *last = strrchr(was, '/');
@@ -180,12 +183,13 @@ static char *put_in_folder(struct names *all, struct inode *i, const char *was)
 		snprintf(name, sizeof(name), "%" PRIu64 "%s%.0u%s%s", i->ino, n ? "." : "", n, last ? "-" : "",
 		         last ? last + 1 : "");
 	while (entry_find(all->r->c, all->folder.ino, span_of(name), &taken) && ++n);
-	i->nlink = 1;
+	i->nlink = inode_is(i, S_IFDIR) ? 2 : 1;
 	i->parent = all->folder.ino;
+	all->folder.nlink += inode_is(i, S_IFDIR);
 	entry_add(all->r->c, &all->folder, span_of(name), i);
 	inode_store(all->r->c, &all->folder);
 	inode_store(all->r->c, i);
-	return below_directory(all, all->folder.parent, mem_printf("/%s/%s", all->folder_name, name));
+	return mem_printf("/%s/%s", all->folder_name, name);
 }
 
 static void remove_name(struct names *all, const struct name *n)
@@ -203,10 +207,22 @@ static void remove_name(struct names *all, const struct name *n)
 		all->folder = dir;
 }
 
+/* NULL unless it has come from the trash right into lost+found. */
+static const struct undeleted *find_undeleted(const struct restore *r, uint64_t ino)
+{
+	return bsearch(&ino, r->undeleted, r->undeleteds, sizeof(*r->undeleted), by_inode);
+}
+
 static void tell(const struct names *all, const struct restore_entry *e, const char *path, const char *was)
 {
-	const struct restore_item item = {e->ino, e->findings, e->size, e->data_end, path, was};
+	struct restore_item item = {e->ino, e->findings, e->size, e->data_end, path, was};
+	const struct undeleted *u = find_undeleted(all->r, e->ino);
 
+	if (u && !(e->findings & FINDING(DELETED))) {
+		item.findings |= FINDING(TRASH);
+		item.was = u->was;
+		all->r->out->count[RESTORE_TRASH]++;
+	}
 	all->r->ops->item(all->r->ctx, &item);
 }
 
@@ -218,11 +234,12 @@ static void restore_entry(struct names *all, const struct restore_entry *e, cons
 
 	if (!inode_load(all->r->c, e->ino, &i))
 		return;
-	if (e->moves) {
+	if (e->moves && !find_undeleted(all->r, e->ino)) {
 		path = n > 0       ? path_of(all, name)
 		       : e->origin ? snapshot_path(all, e->origin)
 		                   : noted_path(all, e);
 		moved = put_in_folder(all, &i, path);
+		moved = below_directory(all, all->folder.parent, moved);
 		if (n == 0)
 			tell(all, e, moved, path);
 		mem_free(path);
@@ -276,4 +293,134 @@ void names_restore(struct restore *r)
 	for (size_t i = 0; i < all.n; i++)
 		mem_free(all.name[i].text);
 	mem_free(all.name);
+}
+
+/* --- the trash --- */
+
+/* Into its deleted directory, which has got a name already. Of several with one name, the newest gets it. */
+static void put_back(struct catalog *c, struct inode *i, const struct catalog_deleted *d)
+{
+	char name[NAME_BYTES_MAX + 1];
+	struct inode dir;
+	struct entry e;
+
+	if (!inode_load(c, d->dir, &dir))
+		return;
+	snprintf(name, sizeof(name), "%s", d->name);
+	for (unsigned n = 0; entry_find(c, d->dir, span_of(name), &e); n++)
+		snprintf(name, sizeof(name), "%" PRIu64 "%s%.0u-%.200s", d->ino, n ? "." : "", n, d->name);
+	i->nlink = inode_is(i, S_IFDIR) ? 2 : 1;
+	i->parent = d->dir;
+	dir.nlink += inode_is(i, S_IFDIR);
+	entry_add(c, &dir, span_of(name), i);
+	inode_store(c, &dir);
+	inode_store(c, i);
+}
+
+static void put_on_top(struct names *all, struct inode *i, const struct catalog_deleted *d)
+{
+	struct restore *r = all->r;
+	unsigned entries = ENTRIES_LOOKED_AT;
+	struct catalog_project p = {0};
+	char dir[PATH_BYTES], *was, *path;
+
+	if (catalog_path_of(r->c, d->dir, dir, sizeof(dir), &entries) < 0)
+		snprintf(dir, sizeof(dir), "?");
+	was = mem_printf("%s/%s", d->dir == FILE_ROOT ? "" : dir, d->name);
+	path = put_in_folder(all, i, was);
+	if (file_project(i->ino) && catalog_project(r->c, file_project(i->ino), &p))
+		path = prepend("/", span_of(p.name), path);
+	r->undeleted[r->undeleteds++] = (struct undeleted){i->ino, path, was};
+}
+
+struct former {
+	uint64_t ino, index;
+	bool on_top; /* its directory has a name */
+};
+
+static int newest_first(const void *a, const void *b)
+{
+	const struct former *x = a, *y = b;
+
+	return x->index != y->index ? by_inode(&y->index, &x->index) : by_inode(&y->ino, &x->ino);
+}
+
+/* A file that was not to be kept cannot have been restored. It stays an orphan, and so do those of a project
+ * that is being removed. */
+static void undelete(struct names *all, const struct former *f)
+{
+	struct catalog *c = all->r->c;
+	struct catalog_deleted d;
+	struct inode i;
+
+	if (!catalog_deleted(c, f->ino, &d) || !inode_load(c, f->ino, &i))
+		return;
+	deleted_forget(c, &i, &d, false);
+	if ((d.unwanted && !inode_is(&i, S_IFDIR)) || !catalog_project_lives(c, file_project(i.ino)))
+		return;
+	inode_unmark_orphan(c, &i);
+	if (f->on_top)
+		put_on_top(all, &i, &d);
+	else
+		put_back(c, &i, &d);
+}
+
+/* A directory is deleted after its entries, but perhaps by the same entry of the log. */
+static void undelete_with_parents(struct names *all, const struct former *f, const struct former *by_ino,
+                                  size_t n)
+{
+	struct catalog_deleted d, above;
+
+	while (catalog_deleted(all->r->c, f->ino, &d) && all->r->rc == 0) {
+		while (catalog_deleted(all->r->c, d.dir, &above))
+			d = above;
+		undelete(all, bsearch(&d.ino, by_ino, n, sizeof(*f), by_inode));
+	}
+}
+
+void names_for_deleted(struct restore *r)
+{
+	struct names all = {.r = r};
+	struct catalog_deleted d, dir;
+	struct former *by_ino, *by_age;
+	size_t n = 0, max = 64;
+
+	by_ino = mem_new_array(max, sizeof(*by_ino));
+	for (uint64_t ino = 0; db_next(r->c, 'I', ino, &ino);) {
+		if (!catalog_deleted(r->c, ino, &d)) {
+			const struct key mark = key1('I', ino);
+
+			db_del(r->c, &mark);
+			continue;
+		}
+		if (n == max)
+			by_ino = mem_resize(by_ino, max *= 2, sizeof(*by_ino));
+		by_ino[n++] = (struct former){ino, d.index, !catalog_deleted(r->c, d.dir, &dir)};
+	}
+	by_age = mem_dup(by_ino, max * sizeof(*by_ino));
+	qsort(by_age, n, sizeof(*by_age), newest_first);
+	r->undeleted = mem_new_array(n + 1, sizeof(*r->undeleted));
+	for (size_t k = 0; k < n; k++)
+		undelete_with_parents(&all, &by_age[k], by_ino, n);
+	qsort(r->undeleted, r->undeleteds, sizeof(*r->undeleted), by_inode);
+	mem_free(by_ino);
+	mem_free(by_age);
+}
+
+void names_tell_deleted(struct restore *r)
+{
+	struct inode i;
+
+	for (const struct undeleted *u = r->undeleted; u < r->undeleted + r->undeleteds; u++) {
+		const struct restore_entry *e = entries_find(r, u->ino);
+
+		if (!inode_load(r->c, u->ino, &i) || i.nlink == 0 || (e && e->findings))
+			continue;
+		const uint64_t size = inode_is(&i, S_IFREG) ? i.size : 0;
+		const struct restore_item item = {u->ino, FINDING(TRASH), size, size, u->path, u->was};
+
+		r->ops->item(r->ctx, &item);
+		r->out->reported++;
+		r->out->count[RESTORE_TRASH]++;
+	}
 }

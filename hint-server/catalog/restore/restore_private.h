@@ -126,6 +126,11 @@ struct restore {
 	struct restore_entry *entry;
 	size_t entries, entries_max;
 	size_t sorted;             /* so many of them are in the order of their inodes */
+	struct undeleted {         /* from the trash into lost+found, with all that was in them */
+		uint64_t ino;
+		char *path, *was;
+	} *undeleted;
+	size_t undeleteds;
 };
 
 /* --- restore.c --- */
@@ -180,4 +185,7 @@ void projects_restore(struct restore *r);
 void projects_meet(struct restore *r, project_t number); /* a map or a disk knows of it */
 
 /* --- restore_names.c --- */
+/* Before anything is judged: a deleted file may have been restored and written since the copy (P12). */
+void names_for_deleted(struct restore *r);
+void names_tell_deleted(struct restore *r); /* reports those that have no other finding */
 void names_restore(struct restore *r); /* removes names, fills lost+found, and reports */

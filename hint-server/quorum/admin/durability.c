@@ -37,6 +37,7 @@ static char *overlaps(struct hint *h, uint64_t ino)
 {
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_group g = {0};
+	struct catalog_deleted d;
 
 	if (catalog_group_of(h->catalog, ino, &g) && g.ino == ino)
 		return NULL;
@@ -46,8 +47,10 @@ static char *overlaps(struct hint *h, uint64_t ino)
 	while (catalog_group_next(h->catalog, g.ino, &g))
 		if (local_in_force(h, &g) && file_project(g.ino) == file_project(ino) &&
 		    local_lies_in(h, g.ino, ino))
-			return mem_printf("%s below it has a setting of its own, and groups do not nest: set "
-			                  "that to default first", health_path(h, g.ino, path));
+			return mem_printf("%s below it has a setting of its own, and groups do not nest: "
+			                  "%s first", health_path(h, g.ino, path),
+			                  catalog_deleted(h->catalog, g.ino, &d) ? "run distcloud trash purge"
+			                                                         : "set that to default");
 	return NULL;
 }
 

@@ -10,12 +10,22 @@
 #define WAIT_NAMED_MS 8000 /* so that status has it before a program has waited for 10 s */
 #define ENTRIES_LOOKED_AT 2000u
 
-const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES])
+const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES])
 {
 	unsigned entries = ENTRIES_LOOKED_AT;
 
-	if (catalog_path_of(h->catalog, ino, out, HEALTH_PATH_BYTES, &entries) != 0)
+	if (catalog_deleted_path(h->catalog, ino, out, HEALTH_PATH_BYTES, &entries) != 0)
 		snprintf(out, HEALTH_PATH_BYTES, "inode %" PRIu64, ino);
+	return out;
+}
+
+const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES])
+{
+	const size_t len = strlen(health_former_path(h, ino, out));
+	struct catalog_deleted d;
+
+	if (catalog_deleted(h->catalog, ino, &d))
+		snprintf(out + len, HEALTH_PATH_BYTES - len, d.kept ? " (in the trash)" : " (deleted)");
 	return out;
 }
 
@@ -232,6 +242,7 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		health_judge_scrubs(h, status);
 		health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);
+		health_judge_trash(h, status, 0, files_max);
 		safety_judge(h, status);
 		health_judge_notify(h, status);
 	}

@@ -12,6 +12,8 @@
 void health_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
 /* Returns `out`: the file's path, or "inode N" if that would take long to find. */
 const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
+/* The same without the remark that it was deleted. */
+const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
 
 /* --- health_data.c --- */
 /* Space, sites and files; sets `files_crowded`. */
@@ -33,6 +35,10 @@ void health_judge_backups(struct hint *h, struct cluster_status *status, project
 
 /* --- health_rebuild.c --- */
 void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
+
+/* --- health_trash.c; likewise --- */
+/* Comes after the problems of files. */
+void health_judge_trash(struct hint *h, struct cluster_status *status, project_t project, unsigned files_max);
 
 /* --- health_drill.c --- */
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */

@@ -164,6 +164,16 @@ enum server_state hint_server_state(const struct hint *h, const struct catalog_s
 struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
                                       const struct catalog_server *s);
 
+/* --- trash.c --- */
+/* The verb "trash-list": {"path", "after"}, both optional -> {"entries": those at and below the path, and the
+ * deleted directories above it, "next": the next "after" if there are more, "named": the inode that has the
+ * path now, "was_restored": that one, "seen", "keep_s"} */
+json_t *trash_run_list(void *ctx, const json_t *args, enum status *status);
+/* "trash-restore": {"ids"} -> {"outcomes": a word for each}. None may be the directory of another. */
+json_t *trash_run_restore(void *ctx, const json_t *args, enum status *status);
+/* "trash-purge": {"ids", "seen": of the list that had them} -> {}. A directory has to follow its entries. */
+json_t *trash_run_purge(void *ctx, const json_t *args, enum status *status);
+
 /* --- vote.c --- */
 /* The verb "vote": {"servers": [{"id", "goal", "addr"}], "watch": bool}, as in hint_vote() -> {"state": "done"|
  * "under-way"|"again", "waits": a sentence unless it is done, "voters": [id]}. */

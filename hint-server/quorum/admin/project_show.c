@@ -218,6 +218,7 @@ json_t *project_status_json(struct hint *h, project_t number, enum status *statu
 	health_judge_local(h, root, number);
 	health_judge_snapshots(h, root, number);
 	health_judge_backups(h, root, number);
+	health_judge_trash(h, root, number, FILES_COUNTED_MAX);
 	warn(h, &p, root, true);
 	warn(h, &p, root, false);
 	if (root->problems.n > 0)

@@ -11,7 +11,6 @@
 #define ENTRIES_LOOKED_AT 20000u
 #define FILES_NAMED_MAX 20u
 #define PATH_SHOWN_BYTES 4096
-#define CATALOG_PARTS 5 /* one part left: a warning */
 #define DETAIL_BYTES 80
 
 struct catalog *hint_catalog(struct hint *h)
@@ -242,7 +241,7 @@ static void add_catalog(const struct hint *h, struct cluster_status *status)
 	STATUS_SET(status, catalog_used, used);
 	STATUS_SET(status, catalog_bytes, total);
 	snprintf(size, sizeof(size), "%" PRIu64 " MiB", total >> 20);
-	if (used >= total / CATALOG_PARTS * (CATALOG_PARTS - 1))
+	if (catalog_nearly_full(used, total))
 		PROBLEM_ADD(status, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
 }
 
@@ -273,8 +272,8 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 		    (json_int_t)i->fields.ino)
 			return;
 	o = json_object();
-	name = catalog_path_of(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
-	                                                                              : admin_path(path);
+	name = catalog_deleted_path(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
+	                                                                                   : admin_path(path);
 	(void)json_object_set_new(o, "path", name ? name : json_null());
 	admin_put(o, "ino", i->fields.ino);
 	admin_put(o, "epoch", i->fields.epoch);
@@ -282,6 +281,8 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 	admin_put_bool(o, "unclean", i->unclean);
 	admin_put_bool(o, "lost", lost);
 	admin_put_bool(o, "alone", is_alone(i));
+	if (i->deleted)
+		admin_put_bool(o, "deleted", true);
 	(void)json_array_append_new(list, o);
 }
 

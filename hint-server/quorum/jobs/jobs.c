@@ -20,6 +20,7 @@ nsec_t jobs_tick(struct hint *h, nsec_t now)
 	verdict_tick(h, now);
 	stalls_tick(h, now);
 	takeovers_tick(h, now);
+	next = MIN(next, trash_tick(h, now));
 	next = MIN(next, moves_tick(h, now));
 	next = MIN(next, votes_tick(h, now));
 	next = MIN(next, h->jobs.retire.until ? retire_tick(h, now) : placement_tick(h, now));

@@ -8,6 +8,7 @@
 
 #include "common/wire/setback.h"
 #include "hint-server/catalog/durability.h"
+#include "hint-server/catalog/trash.h"
 #include "hint-server/quorum/leases/leases.h"
 
 #define REPAIRS_MAX 64                  /* files in one answer */
@@ -80,6 +81,31 @@ struct orphans {
 	nsec_t resend_at, until;
 	bool due;                       /* there may be orphans to ask about; if n == 0, not before `until` */
 	uint64_t after;                 /* the next round asks about files above this one */
+	uint64_t seen;                  /* the last entry that was applied when this round began */
+};
+
+#define TRASH_CREDITS 64
+#define IMAGES_IN_USE_MAX 256
+#define IMAGE_WARNED_AFTER (60 * NSEC_SEC)
+
+struct trash {
+	nsec_t clock, ticked_at;        /* the trash's clock, as of that time; 0: not read yet */
+	uint64_t proposed;              /* the clock in the last entry that the job has proposed */
+	nsec_t due, catalog_due;
+	uint64_t short_pages;           /* of the disks, at the last look */
+	struct trash_credit {           /* purged, and perhaps not reported as free yet */
+		project_t project;
+		uint64_t pages;
+		nsec_t since;
+	} disks, quota[TRASH_CREDITS];  /* projects that share one take turns */
+};
+
+struct images_in_use {
+	unsigned n;
+	struct image_in_use {
+		uint64_t ino, since;    /* as in struct catalog_deleted */
+		nsec_t found_at;
+	} at[IMAGES_IN_USE_MAX];
 };
 
 struct removed_files {
@@ -136,6 +162,8 @@ struct jobs_term {
 	struct moves moves;
 	struct stalls stalls;
 	struct orphans orphans;
+	struct trash trash;
+	struct images_in_use images;
 	struct removed_files removed;
 	struct placement placement;
 	struct stalled_log stalled;
@@ -179,6 +207,12 @@ nsec_t orphans_tick(struct hint *h, nsec_t now);
 void orphans_clear(struct hint *h);
 void removed_files_add(struct hint *h, uint64_t ino);        /* called while the log is applied */
 void removed_files_tell(struct hint *h);
+
+/* --- trash.c, images_in_use.c --- */
+uint64_t trash_clock(struct hint *h);                        /* now, in ms; on a leader that is ready */
+nsec_t trash_tick(struct hint *h, nsec_t now);
+void images_found_open(struct hint *h, uint64_t ino);        /* a round of orphans.c has left it */
+bool images_in_use_long(struct hint *h, const struct image_in_use *image); /* it deserves a warning */
 
 /* --- shares.c --- */
 void shares_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_share */

@@ -76,6 +76,7 @@ static void round_begin(struct hint *h, nsec_t now)
 		o->session[o->askers++] = s->id;
 	}
 	o->answered = mem_new_array((size_t)o->askers * o->n + 1, sizeof(*o->answered));
+	o->seen = catalog_applied(h->catalog);
 	o->resend_at = now;
 	o->until = now + ROUND_TIME;
 }
@@ -139,6 +140,7 @@ static void ask(struct hint *h)
 		}
 		m.dst = s->server;
 		m.orphan_check.session = s->id;
+		m.orphan_check.seen = o->seen;
 		m.orphan_check.inos = (struct span){inos, len};
 		relay_send(h, &m);
 	}
@@ -184,10 +186,18 @@ static bool conclude(struct hint *h)
 	}
 	if (n < o->n && hint_now(h) < o->until && !all_answered(h))
 		return false;
+	for (unsigned i = 0, k = 0; i < o->n; i++) {
+		if (k < n && gone[k] == o->ino[i])
+			k++;
+		else
+			images_found_open(h, o->ino[i]);
+	}
 	if (n) {
 		TRACE("orphans.gone n first", n, gone[0], 0, 0);
 		inos = pack(gone, n);
 		op.op_orphan_gone.slot = 0xffff;
+		op.op_orphan_gone.seen = o->seen;
+		op.op_orphan_gone.clock = trash_clock(h);
 		op.op_orphan_gone.inos = (struct span){inos, n * 8};
 		propose_own(h, &op);
 		mem_free(inos);
@@ -210,7 +220,11 @@ void orphans_answer(struct hint *h, const struct msg *m)
 		return;
 	for (uint32_t off = 0; off + 8 <= a->inos.len; off += 8) {
 		uint64_t ino = get_u64le(a->inos.p + off);
+		struct catalog_deleted d;
 
+		/* It may have been restored, opened and deleted again since that question. */
+		if (a->seen < o->seen && catalog_deleted(h->catalog, ino, &d) && d.since > a->seen)
+			continue;
 		for (unsigned i = 0; i < o->n; i++)
 			if (o->ino[i] == ino)
 				o->answered[(size_t)asker * o->n + i] = true;

@@ -268,7 +268,8 @@ enum status lock(session_id_t s, uint64_t ino, uint64_t owner, uint8_t type, uin
 enum status gone(uint64_t ino)
 {
 	uint8_t bytes[8];
-	struct msg op = {.type = MSG_TYPE_op_orphan_gone, .op_orphan_gone = {.inos = {bytes, 8}}};
+	struct msg op = {.type = MSG_TYPE_op_orphan_gone,
+	                 .op_orphan_gone = {.inos = {bytes, 8}, .seen = w.index}};
 
 	put_u64le(bytes, ino);
 	return apply(&op);

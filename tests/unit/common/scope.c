@@ -25,6 +25,7 @@ static const char no_file[] =
 	" sums text these timeline total trust unused unwritten used value verb wall want zero disk"
 	" at limit mend pins retained since stamps" /* epochs, sizes and counts of snapshots */
 	" path" /* below a directory, and without ".." */
+	" seen" /* an entry of the log */
 	" wanted" /* bits of pages */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */

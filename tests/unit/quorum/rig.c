@@ -417,6 +417,7 @@ static void client_orphans(struct rig_client *c, const struct msg *m)
 		return;
 	a.orphan_answer.session = c->session;
 	a.orphan_answer.inos = inos;
+	a.orphan_answer.seen = m->orphan_check.seen;
 	client_send(c, &a);
 }
 

@@ -1,0 +1,10 @@
+/* What other commands need of the trash. */
+#pragma once
+
+#include "cli/base/ctl.h"
+#include "hint-server/problems/status.h"
+
+/* The whole answer of the verb "trash-list", for a path from the datastore's root, or NULL for all. Returns
+ * NULL, with a message, if there is none. */
+json_t *trash_fetch(struct ctl *c, const char *path);
+void trash_print_status(const struct cluster_status *status); /* its line, if it is on or has entries */

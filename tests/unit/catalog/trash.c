@@ -1,0 +1,275 @@
+/* Deleted inodes and the trash. catalog_check() follows each test. */
+#include "hint-server/catalog/trash.h"
+
+#include "hint-server/catalog/projects.h"
+#include "tests/unit/catalog/world.h"
+
+static uint64_t vm, disk; /* /vm/disk */
+
+static void set_trash(uint32_t seconds)
+{
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_policy_time,
+	                                 .op_policy_time = {.which = POLICY_TRASH, .seconds = seconds}}),
+	             STATUS_OK);
+}
+
+static void setup(void)
+{
+	world_setup();
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
+	set_trash(60);
+	vm = make(w.a, FILE_ROOT, "vm", S_IFDIR | 0750);
+	disk = make(w.a, vm, "disk", S_IFREG | 0640);
+}
+
+TestSuite(catalog_trash, .init = setup, .fini = world_teardown);
+
+static bool exists(uint64_t ino)
+{
+	struct catalog_inode i;
+
+	return catalog_inode(w.cat, ino, &i);
+}
+
+static struct catalog_deleted deleted(uint64_t ino)
+{
+	struct catalog_deleted d;
+
+	cr_assert(catalog_deleted(w.cat, ino, &d));
+	return d;
+}
+
+static void delete(uint64_t dir, const char *name)
+{
+	const uint64_t ino = find(dir, name);
+
+	cr_assert_eq(remove_name(w.a, dir, name, S_ISDIR(inode_of(ino).fields.mode)), STATUS_OK);
+	cr_assert_eq(gone(ino), STATUS_OK);
+	world_check();
+}
+
+static enum status restore(uint64_t ino)
+{
+	struct catalog_deleted d = {.name = "x"};
+	uint64_t dir = vm;
+
+	if (catalog_deleted(w.cat, ino, &d))
+		(void)catalog_restore_plan(w.cat, &d, &dir);
+	return apply(&(struct msg){.type = MSG_TYPE_op_trash_restore,
+	                           .op_trash_restore = {.ino = ino, .dir = dir, .name = text(d.name)}});
+}
+
+static void purge_as(uint64_t ino, uint64_t seen, enum trash_cause cause, uint64_t clock)
+{
+	uint8_t bytes[8];
+	struct msg op = {.type = MSG_TYPE_op_trash_purge,
+	                 .op_trash_purge = {.inos = {bytes, 8}, .seen = seen, .clock = clock, .cause = cause}};
+
+	put_u64le(bytes, ino);
+	cr_assert_eq(apply(&op), STATUS_OK);
+	world_check();
+}
+
+static void purge(uint64_t ino)
+{
+	purge_as(ino, w.index, TRASH_ORDERED, 0);
+}
+
+static uint64_t take_snapshot(uint64_t of, const char *name)
+{
+	uint8_t files[SNAPSHOT_FILE_BYTES_MAX];
+	const uint8_t *end = snapshot_file_put(files, &(struct snapshot_file){of, text(name)});
+	struct msg op = {.type = MSG_TYPE_op_snapshot,
+	                 .op_snapshot = {.session = w.a,
+	                                 .dir = vm,
+	                                 .files = {files, (uint32_t)(end - files)},
+	                                 .flags = SNAPSHOT_PRIVILEGED,
+	                                 .home = 1}};
+
+	cr_assert_eq(apply(&op), STATUS_OK);
+	cr_assert_eq(w.reply.m.r_snapshot.refusal, 0);
+	return w.reply.m.r_snapshot.ino;
+}
+
+static enum status discard(uint64_t ino, uint32_t uid, bool undo)
+{
+	return apply(&(struct msg){.type = MSG_TYPE_op_discard,
+	                           .op_discard = {.session = w.a, .ino = ino, .uid = uid, .undo = undo}});
+}
+
+Test(catalog_trash, a_tree_comes_back_from_the_top_down)
+{
+	unsigned entries = 100;
+	char path[32];
+
+	delete (vm, "disk");
+	delete (FILE_ROOT, "vm");
+	cr_assert(inode_of(disk).in_use && inode_of(disk).kept);
+	cr_assert_eq(catalog_trash_sum(w.cat, 0).entries, 2);
+	cr_assert_eq(catalog_deleted_path(w.cat, disk, path, sizeof(path), &entries), 0);
+	cr_assert_str_eq(path, "/vm/disk");
+	cr_assert_eq(restore(disk), STATUS_NOT_FOUND);
+	cr_assert_eq(restore(vm), STATUS_OK);
+	cr_assert_eq(restore(disk), STATUS_OK);
+	cr_assert_eq(restore(disk), STATUS_STALE);
+	cr_assert_eq(find(find(FILE_ROOT, "vm"), "disk"), disk);
+	cr_assert_eq(catalog_trash_sum(w.cat, 0).entries, 0);
+}
+
+Test(catalog_trash, a_directory_stays_while_an_entry_names_it)
+{
+	delete (vm, "disk");
+	delete (FILE_ROOT, "vm");
+	purge(vm);
+	cr_assert(exists(vm));
+	purge(disk);
+	cr_assert(!exists(disk) && exists(vm));
+	purge(vm);
+	cr_assert_not(exists(vm));
+}
+
+Test(catalog_trash, when_it_is_off_only_open_files_and_their_directories_stay)
+{
+	const uint64_t closed = make(w.a, vm, "closed", S_IFREG);
+
+	set_trash(0);
+	delete (vm, "closed");
+	cr_assert_eq(remove_name(w.a, vm, "disk", false), STATUS_OK);
+	delete (FILE_ROOT, "vm");
+	cr_assert(!exists(closed) && exists(vm));
+	cr_assert_eq(gone(disk), STATUS_OK);
+	cr_assert(!exists(disk) && !exists(vm));
+}
+
+Test(catalog_trash, a_file_that_a_rename_replaces_is_kept_and_overwrites_nothing)
+{
+	const uint64_t other = make(w.a, vm, "other", S_IFREG);
+
+	cr_assert_eq(move(w.a, vm, "other", vm, "disk", 0), STATUS_OK);
+	cr_assert_eq(gone(disk), STATUS_OK);
+	cr_assert_eq(restore(disk), STATUS_EXISTS);
+	cr_assert_eq(find(vm, "disk"), other);
+}
+
+Test(catalog_trash, only_a_directory_with_the_same_rights_stands_in)
+{
+	uint64_t again;
+
+	delete (vm, "disk");
+	delete (FILE_ROOT, "vm");
+	(void)make(w.a, FILE_ROOT, "vm", S_IFDIR | 0755);
+	cr_assert_eq(restore(vm), STATUS_NOT_PERMITTED);
+	cr_assert_eq(restore(disk), STATUS_NOT_PERMITTED);
+	delete (FILE_ROOT, "vm");
+	again = make(w.a, FILE_ROOT, "vm", S_IFDIR | 0750);
+	cr_assert_eq(restore(vm), STATUS_PENDING);
+	cr_assert_eq(restore(disk), STATUS_OK);
+	cr_assert_eq(find(again, "disk"), disk);
+	cr_assert_eq(deleted(vm).queue, TRASH_QUEUE_SMALL);
+}
+
+Test(catalog_trash, old_entries_of_the_log_spare_a_later_deletion)
+{
+	uint8_t bytes[8];
+	struct msg old = {.type = MSG_TYPE_op_orphan_gone, .op_orphan_gone.inos = {bytes, 8}};
+
+	put_u64le(bytes, disk);
+	delete (vm, "disk");
+	old.op_orphan_gone.seen = w.index;
+	cr_assert_eq(restore(disk), STATUS_OK);
+	purge(disk);
+	cr_assert_eq(remove_name(w.a, vm, "disk", false), STATUS_OK);
+	cr_assert_eq(apply(&old), STATUS_OK);
+	cr_assert_not(deleted(disk).kept);
+	purge(disk); /* it is open */
+	cr_assert_eq(gone(disk), STATUS_OK);
+	purge_as(disk, old.op_orphan_gone.seen, TRASH_EXPIRED, 0);
+	cr_assert(deleted(disk).kept);
+}
+
+Test(catalog_trash, a_writer_that_returns_takes_its_file_out_again)
+{
+	delete (vm, "disk");
+	cr_assert_eq(lease(w.b, disk, LEASE_EXCLUSIVE), STATUS_OK);
+	purge(disk);
+	cr_assert_not(deleted(disk).kept);
+}
+
+Test(catalog_trash, a_held_or_unclean_file_is_not_small)
+{
+	const uint64_t held = make_held(w.a, "held"), unclean = make_held(w.b, "unclean");
+
+	delete (FILE_ROOT, "held");
+	delete (FILE_ROOT, "unclean");
+	cr_assert_eq(inode_of(held).holder, w.a);
+	cr_assert_eq(deleted(held).queue, TRASH_QUEUE_LARGE);
+	cr_assert_eq(release(w.a, held, 1, true), STATUS_OK);
+	cr_assert_eq(end_session(w.b), STATUS_OK);
+	cr_assert_eq(deleted(held).queue, TRASH_QUEUE_SMALL);
+	cr_assert_eq(deleted(unclean).queue, TRASH_QUEUE_LARGE);
+}
+
+Test(catalog_trash, an_origin_is_freed_only_by_its_purge)
+{
+	const uint64_t shot = take_snapshot(disk, "shot");
+
+	delete (vm, "disk");
+	delete (vm, "shot");
+	cr_assert_eq(deleted(shot).queue, TRASH_QUEUE_LARGE);
+	cr_assert_eq(restore(disk), STATUS_OK);
+	delete (vm, "disk");
+	purge(disk);
+	cr_assert(inode_of(disk).in_use && !inode_of(disk).deleted);
+	cr_assert_eq(restore(disk), STATUS_STALE);
+	purge(shot);
+	cr_assert_eq(gone(disk), STATUS_OK);
+	cr_assert_not(exists(disk));
+}
+
+Test(catalog_trash, a_restore_respects_the_limit_of_snapshots)
+{
+	const uint64_t old = take_snapshot(disk, "old");
+	char name[16];
+
+	delete (vm, "old");
+	for (unsigned n = 0; n < SNAPSHOTS_MAX; n++) {
+		snprintf(name, sizeof(name), "%u", n);
+		(void)take_snapshot(disk, name);
+	}
+	cr_assert_eq(restore(old), STATUS_RANGE);
+	delete (vm, "0");
+	cr_assert_eq(restore(old), STATUS_OK);
+}
+
+Test(catalog_trash, only_its_owner_keeps_a_file_out)
+{
+	const uint64_t other = make(w.a, vm, "other", S_IFREG);
+
+	cr_assert_eq(discard(disk, 4711, false), STATUS_NOT_PERMITTED);
+	cr_assert_eq(discard(disk, 0, false), STATUS_OK);
+	cr_assert_eq(discard(other, 0, false), STATUS_OK);
+	cr_assert_eq(discard(other, 0, true), STATUS_OK);
+	delete (vm, "disk");
+	delete (vm, "other");
+	cr_assert(!exists(disk) && exists(other));
+}
+
+Test(catalog_trash, a_new_disk_has_to_get_a_deleted_file_that_is_open)
+{
+	cr_assert_eq(remove_name(w.a, vm, "disk", false), STATUS_OK);
+	for (struct catalog_server s = {0}; catalog_server_next(w.cat, s.id, &s) && !to_repair(disk);)
+		if (s.kind == SERVER_CORE)
+			cr_assert_eq(register_new(s.id, 999, 50, 1), STATUS_OK);
+	cr_assert(to_repair(disk));
+}
+
+Test(catalog_trash, why_it_gave_way_is_told_for_a_while)
+{
+	delete (vm, "disk");
+	purge_as(disk, w.index, TRASH_SPACE, 5000);
+	purge_as(0, 0, TRASH_EXPIRED, 1000);
+	cr_assert_eq(catalog_trash_clock(w.cat), 5000);
+	cr_assert(catalog_trash_from(w.cat, 0, &(struct catalog_trash){0}));
+	purge_as(0, 0, TRASH_EXPIRED, 5000 + TRASH_CAUSE_SHOWN_MS);
+	cr_assert_not(catalog_trash_from(w.cat, 0, &(struct catalog_trash){0}));
+}
