@@ -63,6 +63,13 @@ enum catalog_bug {
 	CATALOG_BUG_PINNED_GOES,      /* S19: a deleted file is collected although it has pins */
 	CATALOG_BUG_BASE_UNCOUNTED,   /* S22: st_blocks leaves out the base */
 	CATALOG_BUG_CLONE_UNNOTED,    /* P13: a clone shares the epoch of an earlier one in spite of writes */
+	CATALOG_BUG_OLD_ROUND,        /* T1: op_orphan_gone counts for a later deletion */
+	CATALOG_BUG_STAYS_KEPT,       /* T3: a file stays in the trash although its writer is back */
+	CATALOG_BUG_ALL_SMALL,        /* T4: every kept file counts as small */
+	CATALOG_BUG_TRASH_FREES,      /* the live pages of a kept origin are freed */
+	CATALOG_BUG_UNDELETE_UNSEEN,  /* a restore from the trash recalls no lease of the directory */
+	CATALOG_BUG_DIRECTORY_STAYS,  /* a kept directory is not queued when its last entry has gone */
+	CATALOG_BUG_RESTORE_DROPS_TRASH, /* P12: a restore of the catalog removes what was in the trash */
 	CATALOG_BUG_TURN_UNSEEN,       /* M2: other sessions lock and test during a turn */
 	CATALOG_BUG_TURN_BESIDE_LOCKS, /* M2: a turn is granted although another session has locks there */
 	CATALOG_BUG_RECLAIMS_IN_TURN,  /* M5: locks are reclaimed during another session's turn */

@@ -75,5 +75,7 @@ enum hint_bug {
 	HINT_BUG_REPAIR_FENCES,       /* B3: a recall for a repair fences a holder that cannot flush */
 	HINT_BUG_BEHIND_REPAIR,       /* B3: ... or has no deadline although a user waits behind it */
 	HINT_BUG_REPAIR_HIDES,        /* B3: ... on the repairer's own host */
+	HINT_BUG_OLD_ANSWER,          /* T1: an answer from an earlier round counts for a later deletion */
+	HINT_BUG_TRASH_BY_WALL,       /* T2: kept files age by the wall clock */
 	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
 };

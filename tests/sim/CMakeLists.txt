@@ -48,17 +48,17 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
 		clients/client_nbd.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
-		clients/content.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
+		clients/content.c clients/deleters.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
 		clients/qemu_mount.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
-		operators/takeover.c operators/voting.c
+		operators/takeover.c operators/undeleter.c operators/voting.c
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_images.c
 		checks/check_level.c
 		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_rescue.c
 		checks/check_restore.c checks/check_restore_images.c checks/check_returns.c
-		checks/check_space.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
+		checks/check_space.c checks/check_trash.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
 		scenarios/scenario.c scenarios/stage.c
 		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/read_ahead.c
@@ -67,7 +67,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/migration/pause.c scenarios/migration/random.c scenarios/migration/steps.c scenarios/migration/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
-		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
+		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/trash.c scenarios/names/unused.c
 		scenarios/nbd/image.c scenarios/nbd/random.c scenarios/nbd/traps.c
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
 		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
@@ -144,6 +144,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(restore 24 SECONDS 5 CHECKS P12 --scenario restore)
 		sim_seeds(restore_projects 8 SECONDS 2 --scenario restore-projects)
 		sim_seeds(restore_snapshots 12 SECONDS 4 --scenario restore-snapshots)
+		sim_seeds(trash 40 SECONDS 8 --scenario trash)
 		sim_seeds(restore_small 10 SECONDS 3 --scenario restore-small)
 		sim_seeds(local 80 SECONDS 16 CHECKS P14 --scenario local)
 		sim_seeds(local_rooms 40 SECONDS 8 --scenario local-rooms)

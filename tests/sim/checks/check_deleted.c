@@ -4,6 +4,7 @@
 
 #include "core-server/store/store.h"
 #include "hint-server/catalog/catalog.h"
+#include "hint-server/catalog/trash.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/clients/client.h"
 
@@ -152,6 +153,10 @@ static bool look(struct cluster *c, char *out, size_t size)
 	catalog_get_stats(catalog, &stats);
 	if (stats.orphans > open_orphans(c)) {
 		snprintf(out, size, "%" PRIu64 " files without a name in the catalog", stats.orphans);
+		return false;
+	}
+	if (catalog_trash_sum(catalog, 0).entries > 0) {
+		snprintf(out, size, "%" PRIu64 " entries in the trash", catalog_trash_sum(catalog, 0).entries);
 		return false;
 	}
 	/* Where something was left the last time it most likely still is. */

@@ -2,8 +2,11 @@
  * history judge those as after any crash. */
 #include "tests/sim/operators/restorer.h"
 
+#include <sys/stat.h>
+
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/tenants.h"
 
 #define HAS(r, f, name) ((r)->file[f].findings >> RESTORE_##name & 1)
@@ -249,11 +252,28 @@ static bool is_named(struct cluster *c, uint64_t ino, struct catalog_inode *out)
 	return catalog_inode(hint_catalog(voter(c)->hint), ino, out) && out->fields.nlink > 0;
 }
 
+/* As the manual says. A snapshot among them would retain pages. */
+static void delete_trash(struct restorer *r)
+{
+	struct client *cl = NULL;
+	struct catalog_inode i;
+
+	for (const struct restored_item *item = r->item; item < r->item + r->items; item++) {
+		if (!(item->findings & 1u << RESTORE_TRASH) || check_trash_judges(r->c, item->ino) ||
+		    !is_named(r->c, item->ino, &i) || !S_ISREG(i.fields.mode) || !give_up(r->c, item->ino))
+			continue;
+		if (!cl || cl->dead || cl->busy || !project_sees(cl->n->project, item->ino))
+			cl = client_for(r->c, item->ino);
+		(void)stage_call(cl, VOL_UNLINK, i.parent, strrchr(item->path, '/') + 1);
+	}
+}
+
 void check_restore_tidy(struct restorer *r)
 {
 	struct cluster *c = r->c;
 	struct catalog_inode i;
 
+	delete_trash(r);
 	for (const struct unusable_file *u = r->unusable; u < r->unusable + r->unusables; u++)
 		if (give_up(c, u->ino) && is_named(c, u->ino, &i))
 			stage_expect(c, stage_call(client_for(c, u->ino), VOL_UNLINK, i.parent, u->name) == 0 ||

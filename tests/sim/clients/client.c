@@ -4,13 +4,15 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_space.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/images.h"
 #include "tests/sim/clients/qemu_mount.h"
 
 /* Works also when the others are quiet, until it has done what it is there for. */
 static bool has_task(const struct client *cl)
 {
-	return ((cl->kind == CLIENT_VERIFY || cl->kind == CLIENT_GO_ON) && !cl->finished) || cl->list.names;
+	return ((cl->kind == CLIENT_VERIFY || cl->kind == CLIENT_GO_ON) && !cl->finished) || cl->list.names ||
+	       deleter_has_file(cl);
 }
 
 static void step(struct client *cl)
@@ -38,6 +40,9 @@ static void step(struct client *cl)
 		break;
 	case CLIENT_IMAGES:
 		client_step_images(cl);
+		break;
+	case CLIENT_TRASH:
+		client_step_trash(cl);
 		break;
 	case CLIENT_NBD:
 		client_step_nbd(cl);
@@ -129,6 +134,8 @@ void clients_start(struct cluster *c, struct node *n)
 	start_kind(c, n, CLIENT_LOCK, c->shape.locks);
 	start_kind(c, n, CLIENT_LIST, c->shape.lists ? 1 + c->shape.nfs : 0);
 	start_kind(c, n, CLIENT_IMAGES, c->shape.snapshots && n->site <= 3);
+	if (c->deleters && !c->deleters->catalog_lost && n->site <= 3)
+		start_kind(c, n, CLIENT_TRASH, c->shape.mixed ? 1 : 2);
 }
 
 void clients_die(struct cluster *c, struct node *n)
@@ -168,6 +175,8 @@ void clients_free(struct cluster *c)
 		mem_free(c->client[i]);
 	}
 	c->clients = 0;
+	deleters_free(c->deleters);
+	c->deleters = NULL;
 	images_free(c->images);
 	c->images = NULL;
 	mem_free(c->nbd_guests);

@@ -16,6 +16,7 @@ enum client_kind {
 	CLIENT_LOCK,     /* locks, and works under the lock */
 	CLIENT_LIST,     /* lists directories, with attributes or without, and looks at what is there */
 	CLIENT_IMAGES,   /* takes, reads and deletes snapshots and clones */
+	CLIENT_TRASH,    /* one of deleters.h */
 	CLIENT_NBD,      /* a thread of a guest on NBD */
 	CLIENT_QEMU,     /* QEMU on a mount, or the kernel that closes its files */
 	CLIENT_VERIFY,   /* reads everything, once */

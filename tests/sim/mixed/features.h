@@ -26,7 +26,8 @@
 	X(LINKS, "links", 200)            /* links of limited rate have carried bytes */ \
 	X(COMPRESSION, "compression", 250) /* it has saved bytes */ \
 	X(FULL, "full", 200)              /* a write was refused for lack of space */ \
-	X(RESTORE, "restore", 250)        /* a restored catalog has served */
+	X(RESTORE, "restore", 250)        /* a restored catalog has served */ \
+	X(TRASH, "trash", 300)            /* a deleted file has got its name back */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,

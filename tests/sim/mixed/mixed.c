@@ -7,6 +7,7 @@
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
 #include "tests/sim/clients/content.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/guests.h"
 #include "tests/sim/clients/images.h"
 #include "tests/sim/clients/tenants.h"
@@ -82,6 +83,14 @@ static void make_depot(struct cluster *c)
 	c->depot = cl->req.attr.ino;
 }
 
+static void add_deleters(struct cluster *c)
+{
+	struct client *cl = stage_client(c, 1);
+
+	must(c, stage_call(cl, VOL_CREATE, c->depot, "deleters") == 0, "a directory is made");
+	deleters_begin(c, cl->req.attr.ino);
+}
+
 static void install_guest(struct mixed *m)
 {
 	struct cluster *c = m->c;
@@ -130,6 +139,8 @@ static void begin(struct mixed *m)
 	stage_stop_if_failed(c);
 	c->calm = false;
 	make_depot(c);
+	if (HAS(c, TRASH))
+		add_deleters(c);
 	if (c->shape.guest)
 		install_guest(m);
 	if (HAS(c, FULL))
@@ -237,6 +248,8 @@ static void turn(struct mixed *m)
 	if (c->shape.guest)
 		story_turn(&m->story);
 	nbd_guests_turn(c);
+	if (c->deleters)
+		deleters_turn(c);
 	stage_wait(c, STORY_TURN);
 	stage_stop_if_failed(c);
 }
@@ -328,6 +341,8 @@ static bool restore(struct mixed *m)
 		if (c->shape.guest)
 			story_watch_guest(&m->story);
 		nbd_guests_turn(c);
+		if (c->deleters)
+			deleters_turn(c);
 		stage_stop_if_failed(c);
 	}
 	c->quiet = true;
@@ -370,7 +385,7 @@ static void end(struct mixed *m)
 	if (m->restorer && (!restore(m) || !renting_finish(c)))
 		return;
 	end_guests(m);
-	if (!run_heal(c) || !renting_check(c) || !run_converge(c))
+	if (!deleters_finish(c) || !run_heal(c) || !renting_check(c) || !run_converge(c))
 		return;
 	run_go_on(c);
 	if (!c->shape.projects && !c->shape.local_files && draw(c, 5) == 0)

@@ -4,6 +4,7 @@
 
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/operators/restorer.h"
 #include "tests/sim/scenarios/local/steps.h"
@@ -79,6 +80,8 @@ bool mixed_restore(struct restorer *r)
 
 	if (c->shape.guest)
 		note_takeovers(c);
+	if (c->deleters)
+		check_trash_lose_catalog(c);
 	restorer_lose_all(r);
 	forget_names(c);
 	renting_lose_catalog(c);

@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/support/image_memory.h"
 
 #define PATIENCE (20 * NSEC_SEC)
@@ -271,6 +272,8 @@ bool restorer_restore(struct restorer *r)
 	c->shape.clients = clients;
 	if (!c->w.failed)
 		check_restore(r);
+	if (!c->w.failed && c->deleters)
+		check_trash_restored(r);
 	if (!c->w.failed && c->images)
 		check_restore_images(r);
 	return !c->w.failed;

@@ -14,6 +14,7 @@
 #include "tests/sim/operators/voting.h"
 
 struct client;
+struct deleters;
 struct images;
 struct nbd_guests;
 struct tenants;
@@ -68,6 +69,7 @@ struct shape {
 	unsigned full_sites;        /* whose disks those are; bits */
 	unsigned requests_max;      /* that a leader takes at once; 0: as many as always */
 	unsigned holds_max;         /* shared leases of a mount; 0: as many as always */
+	unsigned trash_entries;     /* at most; 0: as many as always */
 	unsigned held_max;          /* files that a mount keeps; 0: as many as always */
 	uint64_t catalog_room;      /* that voters keep free; 0: so little that commits are small */
 	unsigned repairs_max;       /* of files in the background at once, by a mount; 0: as many as always */
@@ -116,6 +118,7 @@ struct cluster {
 	struct voting voting;
 	struct check_returns returns;
 	struct tenants *tenants;    /* NULL: the run has no projects */
+	struct deleters *deleters;  /* NULL: nobody uses the trash */
 	struct images *images;      /* NULL: it has no snapshots or clones */
 	struct nbd_guests *nbd_guests; /* NULL: it has none of client_nbd.h */
 	struct node node[NODES_MAX];

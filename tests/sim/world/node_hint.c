@@ -32,6 +32,7 @@ void hint_configure(struct node *n, struct hint_config *out)
 	out->snapshot_entries = 200;
 	out->reserve_bytes = n->c->shape.catalog_room ? n->c->shape.catalog_room : HINT_RESERVE;
 	out->requests_max = c->shape.requests_max;
+	out->trash_entries_max = c->shape.trash_entries;
 	out->holds_max = c->shape.holds_max;
 	out->log_bytes = 4u << 20; /* goes round often, and is soon read at a start */
 	out->first_level = c->shape.old_programs || c->shape.upgrade ? 0 : WIRE_LEVEL;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/guests.h"
 #include "tests/sim/scenarios/scenarios.h"
 
@@ -100,6 +101,44 @@ void scenario_stall_page(struct cluster *c)
 	drain(c, replica(c, 2));
 	expect_named(c, "stall-lost-page", "the move of /f1 ");
 	stage_expect(c, stage_write(a, 1, 3, 1, true) == 0, "the page is written anew");
+	expect_end(c);
+}
+
+static bool has_trash(struct cluster *c)
+{
+	return undeleter_set(c, 1000);
+}
+
+static bool recommends_purge(struct cluster *c)
+{
+	json_t *s = status(c), *warning;
+	bool found = false;
+	size_t i;
+
+	json_array_foreach(json_object_get(s, "warnings"), i, warning)
+		found |= strstr(json_string_value(warning), "/f1 is in the trash, and its move is stalled") &&
+		         strstr(json_string_value(warning), "distcloud trash purge");
+	json_decref(s);
+	return found;
+}
+
+void scenario_stall_trash(struct cluster *c)
+{
+	struct client *a = begin(c);
+
+	stage_expect(c, cluster_wait(c, STAGE_OP_MAX, has_trash), "the trash is on");
+	for (struct client **cl = c->client; cl < c->client + c->clients; cl++)
+		if ((*cl)->handle[1] && !(*cl)->dead)
+			stage_expect(c, stage_close(*cl, 1) == 0, "a close");
+	for (unsigned k = 0; k < REPLICAS; k++)
+		stage_rot(c, replica(c, k), 1, 3);
+	c->hist.file[1].gone = true;
+	stage_expect(c, stage_unlink_file(a, 1) == 0, "it is deleted");
+	drain(c, replica(c, 2));
+	expect_named(c, "stall-lost-page", "the move of /f1 (in the trash)");
+	stage_expect(c, recommends_purge(c), "the remedy is a purge");
+	undeleter_order(c, 0, "trash-purge",
+	                json_pack("{s:[I], s:I}", "ids", (json_int_t)c->hist.file[1].ino, "seen", INT64_MAX));
 	expect_end(c);
 }
 
