@@ -118,6 +118,23 @@ static void update_record(struct hint *h, const struct catalog_server *s, struct
 	d->rests_until = hint_now(h) + REPEAT_AFTER;
 }
 
+/* The machine's access server has died too. What it held moves only after a recovery, and its session lasts
+ * until somebody needs one of these files. */
+static void free_held_files(struct hint *h)
+{
+	const struct moves *m = &h->leader->jobs.moves;
+	struct catalog_inode i;
+
+	for (unsigned k = 0; k < m->n; k++) {
+		struct sess *s = catalog_inode(h->catalog, m->list[k].ino, &i) ? sess_find(h, i.holder) : NULL;
+
+		if (!s || s->ending || !reclaim_grace_over(h, s->id))
+			continue;
+		reclaim_grace_spent(h, s->id);
+		sess_end(h, s);
+	}
+}
+
 static void watch(struct hint *h, const struct catalog_server *s, nsec_t passed)
 {
 	struct watched_disk *d = watched(h, s->id);
@@ -210,15 +227,20 @@ nsec_t auto_rebuild_tick(struct hint *h, nsec_t now)
 	const nsec_t passed = w->looked_at && now - w->looked_at <= GAP ? now - w->looked_at : 0;
 	const struct map *map = catalog_map(h->catalog);
 	struct catalog_server s = {0};
+	bool runs = false;
 
 	if (catalog_level(h->catalog) < LEVEL_REBUILD || !h->leader->ready)
 		return NSEC_NEVER;
 	if (now >= w->looked_at + LOOK_EVERY && admin_knows_sessions(h)) {
 		w->looked_at = now;
 		count_pause(h, passed);
-		while (catalog_server_next(h->catalog, s.id, &s))
+		while (catalog_server_next(h->catalog, s.id, &s)) {
 			if (s.kind == SERVER_CORE)
 				watch(h, &s, passed);
+			runs |= s.flags & CATALOG_SERVER_GIVEN_UP && !(s.flags & CATALOG_SERVER_REBUILT);
+		}
+		if (runs)
+			free_held_files(h);
 		for (unsigned i = 0; i < map->servers && rebuild_after_ms(h); i++)
 			begin_if_due(h, &map->server[i]);
 	}
