@@ -77,5 +77,26 @@ enum hint_bug {
 	HINT_BUG_REPAIR_HIDES,        /* B3: ... on the repairer's own host */
 	HINT_BUG_OLD_ANSWER,          /* T1: an answer from an earlier round counts for a later deletion */
 	HINT_BUG_TRASH_BY_WALL,       /* T2: kept files age by the wall clock */
+	HINT_BUG_REBUILD_EMPTY,       /* B15: a dead disk counts as empty */
+	HINT_BUG_REBUILD_UNKNOWN,     /* B15: so does one of unknown usage */
+	HINT_BUG_REBUILD_DARK_SITE,   /* B15: the time runs while the whole site is off */
+	HINT_BUG_REBUILD_OTHER_DOWN,  /* B15: it begins while another machine is down */
+	HINT_BUG_REBUILD_TWO,         /* B15: ... or is being rebuilt */
+	HINT_BUG_REBUILD_IN_UPGRADE,  /* B15: ... in an upgrade */
+	HINT_BUG_REBUILD_IN_RESTORE,  /* B15: ... in a restore */
+	HINT_BUG_REBUILD_IN_DRILL,    /* B15: ... in a drill */
+	HINT_BUG_REBUILD_UNSAFE,      /* B15: ... although one room would confirm flushes */
+	HINT_BUG_REBUILD_PROJECTS,    /* B15: ... or a project's files become less safe */
+	HINT_BUG_REBUILD_LONE,        /* B15: ... the disk may have lone writes */
+	HINT_BUG_REBUILD_LOG,         /* B15: ... or the only intent log */
+	HINT_BUG_REBUILD_IN_PAUSE,    /* B15: the leader takes no notice of a pause */
+	HINT_BUG_REBUILD_PAUSE_STAYS, /* B15: a pause never ends */
+	HINT_BUG_REBUILD_ANEW,        /* B15: each leader begins the time anew */
+	HINT_BUG_REBUILD_REBOOTS_ADD, /* B15: the times of reboots add up */
+	HINT_BUG_REBUILD_BY_WALL,     /* B15: the wall clock measures the time */
+	HINT_BUG_REBUILD_STAYS_OUT,   /* B15: a disk that returns is not used again */
+	HINT_BUG_REBUILD_UNDOES_ORDER, /* B15: the leader undoes an operator's drain */
+	HINT_BUG_REBUILD_HELD,        /* B15: files that the dead machine held wait for ever */
+	HINT_BUG_REBUILD_UNNAMED,     /* B15: the status forgets a disk that is rebuilt */
 	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
 };

@@ -72,6 +72,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
 		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
 		scenarios/replicas/rooms.c scenarios/replicas/scrubs.c scenarios/replicas/stalls.c
+		scenarios/replicas/rebuilds.c scenarios/replicas/unattended.c scenarios/replicas/year.c checks/check_rebuilds.c
 		scenarios/servers/hand_over.c scenarios/servers/health.c scenarios/servers/impostor.c scenarios/servers/registering.c
 		scenarios/servers/reports.c scenarios/servers/restore.c scenarios/servers/servers.c scenarios/servers/sessions.c
 		scenarios/servers/snapshot.c scenarios/servers/timelines.c scenarios/servers/upgrade.c scenarios/servers/votes.c
@@ -139,6 +140,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(votes 30 SECONDS 8 --votes)
 		sim_seeds(lasting 8 SECONDS 10 --lasting)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
+		sim_seeds(year 8 SECONDS 16 --scenario year)
 		sim_seeds(regain 100 SECONDS 6 --scenario regain)
 		sim_seeds(projects 24 SECONDS 8 CHECKS P11 --projects)
 		sim_seeds(restore 24 SECONDS 5 CHECKS P12 --scenario restore)

@@ -15,7 +15,8 @@ static unsigned full_sites(const struct client *cl, const struct hist_file *f)
 {
 	const struct cluster *c = cl->c;
 	/* Else it is one of names, which may be anywhere, or moves about: with an operator or its writer. */
-	bool known = f->ino == cl->req.ino && !c->shape.moves && !c->shape.follow_writer;
+	bool known = f->ino == cl->req.ino && !c->shape.moves && !c->shape.follow_writer &&
+	             !(c->shape.features & FEATURE(REBUILD));
 	uint64_t sites = 0;
 
 	for (unsigned i = 0; i < c->nodes; i++) {

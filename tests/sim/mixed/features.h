@@ -27,7 +27,9 @@
 	X(COMPRESSION, "compression", 250) /* it has saved bytes */ \
 	X(FULL, "full", 200)              /* a write was refused for lack of space */ \
 	X(RESTORE, "restore", 250)        /* a restored catalog has served */ \
-	X(TRASH, "trash", 300)            /* a deleted file has got its name back */
+	X(TRASH, "trash", 300)            /* a deleted file has got its name back */ \
+	X(REBUILD, "rebuild", 300)        /* the leader has drained a dead disk */ \
+	X(SCRUB, "scrub", 300)            /* a disk has scrubbed itself */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,

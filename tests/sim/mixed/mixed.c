@@ -4,8 +4,11 @@
 #include <sys/stat.h>
 
 #include "common/net/compressor.h"
+#include "core-server/replica/replica.h"
+#include "hint-server/catalog/rebuild.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
+#include "tests/sim/checks/check_rebuilds.h"
 #include "tests/sim/clients/content.h"
 #include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/guests.h"
@@ -24,6 +27,8 @@
 #define ORDER_TURNS 10               /* between two looks of the operators */
 #define AFTER_UPGRADE (2500 * NSEC_MSEC) /* faults go on, for what has only then begun to work */
 #define FOR_TAKEOVER (4 * NSEC_SEC)      /* ... and until there has been one */
+#define FOR_REBUILD (6 * NSEC_SEC)       /* ... or a rebuild has begun, */
+#define IN_REBUILD NSEC_SEC              /* ... and a little longer */
 #define AFTER_RESTORE (1500 * NSEC_MSEC)
 #define SETTING_MAX (60 * NSEC_SEC)
 
@@ -39,6 +44,7 @@ static struct mixed {
 	nsec_t risen_at;       /* all hint servers have the new level; 0: not yet */
 	uint64_t hints;        /* version of their list when the votes began to change */
 	bool guest_is_local;
+	struct node *dead;     /* the core server that is left for the leader to rebuild */
 } mixed;
 
 static unsigned draw(struct cluster *c, unsigned below)
@@ -70,7 +76,8 @@ int mixed_call(struct client *cl, struct vol_req req)
 /* The history's checkers know no takeover, which a lost disk would need for files with local durability. */
 static unsigned allowed_faults(const struct shape *s)
 {
-	const bool survives = !s->small || (shapes_survive_disk(s) && !s->notes);
+	const bool changes = s->notes || s->features & FEATURE(REBUILD);
+	const bool survives = !s->small || (shapes_survive_disk(s) && !changes);
 
 	return survives && !s->local_files ? FAULT_ALL : FAULT_ALL & ~(unsigned)FAULTS_OF_LIARS;
 }
@@ -210,6 +217,53 @@ static void set_compression(struct cluster *c)
 	node_after(leader);
 }
 
+/* True if the catalog has it. */
+static bool set_to_a_second(struct node *leader, enum policy_time which)
+{
+	const enum status s = hint_set_policy_time(leader->hint, which, 1);
+
+	node_after(leader);
+	return s == STATUS_EXISTS;
+}
+
+static void watch_scrubs(struct cluster *c)
+{
+	struct node *leader = awake_leader(c);
+	struct report_scrub scrub;
+
+	if (leader)
+		(void)set_to_a_second(leader, POLICY_SCRUB_EVERY);
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++) {
+		if (!n->replica)
+			continue;
+		replica_scrub_report(n->replica, &scrub);
+		c->met.features |= (scrub.completed_ms > 0) * FEATURE(SCRUB);
+	}
+}
+
+/* A disk dies once the leader knows how much it has. It stays off, unless a fault restarts it. */
+static void watch_rebuilds(struct mixed *m)
+{
+	struct cluster *c = m->c;
+	struct node *leader = awake_leader(c);
+	const struct map *map;
+
+	if (!leader || !set_to_a_second(leader, POLICY_REBUILD_AFTER))
+		return;
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (rebuilds_flags(c, n->id) & CATALOG_SERVER_GIVEN_UP)
+			c->met.features |= FEATURE(REBUILD);
+	map = catalog_map(hint_catalog(leader->hint));
+	const struct map_server *s = &map->server[draw(c, map->servers)];
+
+	if (m->dead || map_site_servers(map, s->site) < 2 || !cluster_find(c, s->id)->alive ||
+	    !catalog_disk(hint_catalog(leader->hint), s->id).known)
+		return;
+	m->dead = cluster_find(c, s->id);
+	world_trace(&c->w, "%u dies, and nobody comes", s->id);
+	node_crash(m->dead, true);
+}
+
 static void give_orders(struct mixed *m)
 {
 	struct cluster *c = m->c;
@@ -220,6 +274,10 @@ static void give_orders(struct mixed *m)
 		(void)set_local_files(c, NSEC_SEC);
 	if (HAS(c, COMPRESSION))
 		set_compression(c);
+	if (HAS(c, SCRUB))
+		watch_scrubs(c);
+	if (HAS(c, REBUILD))
+		watch_rebuilds(m);
 }
 
 static void give_space(struct mixed *m)
@@ -265,6 +323,11 @@ static bool awaits_takeover(const struct mixed *m)
 	return HAS(m->c, TAKEOVER) && m->guest_is_local && !takeover_last(m->c, vm_group());
 }
 
+static bool awaits_rebuild(const struct mixed *m)
+{
+	return HAS(m->c, REBUILD) && m->risen_at && !(m->c->met.features & FEATURE(REBUILD));
+}
+
 static void under_faults(struct mixed *m)
 {
 	struct cluster *c = m->c;
@@ -280,6 +343,10 @@ static void under_faults(struct mixed *m)
 		turn_until(m, m->risen_at + AFTER_UPGRADE);
 	for (const nsec_t until = c->w.now + FOR_TAKEOVER; c->w.now < until && awaits_takeover(m);)
 		turn(m);
+	for (const nsec_t until = c->w.now + FOR_REBUILD; c->w.now < until && awaits_rebuild(m);)
+		turn(m);
+	if (c->met.features & FEATURE(REBUILD))
+		turn_until(m, c->w.now + IN_REBUILD);
 }
 
 /* --- the end --- */

@@ -33,9 +33,11 @@ static unsigned draw_features(struct random *r, const struct run_options *o)
 	                    o->upgrade * FEATURE(UPGRADE) | o->votes * FEATURE(VOTES) |
 	                    o->projects * FEATURE(PROJECTS) | o->local * FEATURE(LOCAL) |
 	                    o->snapshots * (FEATURE(SNAPSHOTS) | FEATURE(CLONES));
+	struct random own;
 
+	random_seed(&own, o->seed ^ 0x4eb01d); /* a kept seed without these features stays the same run */
 	for (unsigned i = 0; i < FEATURES; i++)
-		features |= (unsigned)random_chance(r, per_mille[i]) << i;
+		features |= (unsigned)random_chance(i < FEATURE_REBUILD ? r : &own, per_mille[i]) << i;
 	if (features & FEATURE(COMPRESSION))
 		features |= FEATURE(LINKS);
 	return features;
@@ -67,14 +69,14 @@ static void draw_settings(struct shape *s, struct random *r)
 static void draw_servers(struct shape *s, struct random *r)
 {
 	s->sites = !one_in(r, 4) ? 3 : HAS(s, LINKS) ? 4 : 4 + below(r, 2);
-	s->cores_per_site = one_in(r, 3) || (HAS(s, MOVES) && s->sites == 3) ? 2 : 1;
+	s->cores_per_site = one_in(r, 3) || (HAS(s, MOVES) && s->sites == 3) || HAS(s, REBUILD) ? 2 : 1;
 	s->hints = s->sites == 5 && one_in(r, 2) ? 5 : 3;
 	s->go_on = true;
 	if (HAS(s, SMALL))
 		shapes_draw(s, &(struct run_options){.seed = s->seed, .shapes = true});
 	s->moves = HAS(s, MOVES);
 	s->added = s->moves && !s->small && one_in(r, 2);
-	s->rebalance_after = s->moves || s->small ? NSEC_SEC : 0;
+	s->rebalance_after = s->moves || s->small || HAS(s, REBUILD) ? NSEC_SEC : 0;
 	s->spares = HAS(s, VOTES) * 6;
 	s->hints = HAS(s, VOTES) && one_in(r, 4) ? 1 : s->hints;
 	s->upgrade = s->old_programs = HAS(s, UPGRADE);

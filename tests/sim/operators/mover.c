@@ -124,7 +124,7 @@ uint64_t mover_left(struct cluster *c)
 	struct catalog_move m;
 	uint64_t ino = 0;
 
-	while (leader && (c->shape.moves || c->shape.small) &&
+	while (leader && (c->shape.moves || c->shape.small || c->shape.features & FEATURE(REBUILD)) &&
 	       catalog_move_next(hint_catalog(leader->hint), &ino, UINT32_MAX, &m))
 		if (m.map != 0)
 			return ino;

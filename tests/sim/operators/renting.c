@@ -64,7 +64,8 @@ static void change_sites(struct cluster *c, project_t p)
 	char text[80] = "'sites': [";
 	uint64_t sites = 0;
 
-	if (c->tenants->disks_forget && (c->shape.moves || c->shape.small))
+	if (c->tenants->disks_forget &&
+	    (c->shape.moves || c->shape.small || c->shape.features & FEATURE(REBUILD)))
 		return;
 	for (unsigned i = 0; i < n; i++) {
 		sites |= (uint64_t)1 << (first + i) % all;

@@ -107,6 +107,9 @@ static void on_open(void *ctx, int rc)
 		world_fail(&n->c->w, "core server %u cannot read the record of its scrub", n->id);
 	n->inventory = (struct inventory){.store = n->store, .replica = n->replica, .session = n->session,
 	                                  .notes = &n->notes};
+	for (const struct node *peer = n->c->node; peer < n->c->node + n->c->nodes; peer++)
+		if (n->c->net.pair[n->index][peer->index].up)
+			core_peer(n, peer->id, true);
 }
 
 void core_start(struct node *n)
@@ -151,8 +154,13 @@ void core_recv(struct node *n, const struct msg *m)
 
 void core_peer(struct node *n, server_id_t peer, bool up)
 {
-	if (!n->serving || up)
+	if (!n->serving)
 		return;
+	if (up) {
+		if (cluster_find(n->c, peer)->kind == SERVER_ACCESS)
+			replica_peer_up(n->replica, peer);
+		return;
+	}
 	session_hint_down(n->session, peer);
 	replica_peer_down(n->replica, peer);
 }
