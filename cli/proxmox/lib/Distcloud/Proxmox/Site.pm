@@ -81,7 +81,7 @@ sub _disks ($self, $guest, $directories) {
     my (%paths, @times);
     for my $storeid (sort keys %$directories) {
         my $images = $directories->{$storeid};
-        my $known = $self->{known}{$images} //= $self->_ask($images);
+        my $known = $self->{known}{$images} //= eval { $self->_ask($images) } // die(($self->{failure} = $@ =~ s/\n\z//r) . "\n");
         my $files = $known->{files}{$vmid} // next;
         my @names = grep { Distcloud::Proxmox::Disks::is_name($_) } keys %$files;
         $paths{"$storeid:$vmid/$_"} = "$images/$vmid/$_" for @names;
@@ -165,6 +165,7 @@ sub guests ($move, $is_check) {
     while (defined(my $source = first { !$seen{$_}++ } $self->{named}->@*)) {
         eval { $self->_add_storage($source) if $move->has_same_owner($source); 1 } or $self->_go_on_without("the guests of $source");
     }
+    die "$self->{failure}\n" if $is_check && $self->{failure};    # that says nothing of a guest
     return ([sort { $a->{vmid} <=> $b->{vmid} } values $self->{guests}->%*], $self->{gaps});
 }
 
