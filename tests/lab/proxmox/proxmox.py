@@ -26,7 +26,8 @@ PARTS = {part.__name__: part for part in (
     pve_listings.sizes, pve_listings.during_partition, pve_listings.lost_home,
     pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.disturbed,
     pve_moves.partitioned, pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
-    pve_sites.all_guests, pve_sites.foreseen, pve_sites.schedules_follow, pve_storages.hung, pve_storages.unmounted)}
+    pve_sites.all_guests, pve_sites.foreseen, pve_sites.schedules_follow, pve_sites.schedules_fire,
+    pve_storages.hung, pve_storages.unmounted)}
 NAMES = sys.argv[3:] or list(PARTS)
 
 

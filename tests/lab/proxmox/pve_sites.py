@@ -248,3 +248,43 @@ def schedules_follow(lab):
             taken = tree_of(new.outside(f"{new.directory('pool')}/images/{vmid}/.snapshots"))
             periods = {path.partition("-")[0] for path in taken if path.endswith(".raw")}
             expect(periods == {"hourly", "weekly"} | ({"daily"} if vmid == 100 else set()), f"guest {vmid} has {taken}")
+
+
+def schedules_fire(lab):
+    """Schedules of both storages take and delete snapshots in the middle of a move, and a backup takes one."""
+    with two_clusters(lab, "busy") as (old, new):
+        source, images = old.directory("dc"), f"{new.directory('pool')}/images"
+        content = add_guests(old, {310: ""})[310]
+        directory, backup = f"{source}/images/310", "backup-0123abcd-2020-01-01T010000Z"
+        guest = types.SimpleNamespace(west=new, move=["move", source, 310, "--storage", "pool"])
+
+        def take(name):
+            old.run("distcloud", "snapshot", "create", directory, "mine")
+            os.rename(old.outside(f"{directory}/.snapshots/mine"), old.outside(f"{directory}/.snapshots/{name}"))
+
+        def turn(path, every):
+            new.run("distcloud", "snapshot", "create", "--every", every, "--keep", 1, path)
+
+        def has(path, vmid, kinds):
+            names = sorted(os.listdir(new.outside(f"{path}/.snapshots")))
+            expect([name.partition("-")[0] for name in names] == kinds and not any("ly-2020" in name for name in names),
+                   f"{path} has {names}")
+            for name in names:
+                content.check(new.outside(f"{path}/.snapshots/{name}/vm-{vmid}-disk-0.raw"))
+
+        take("hourly-2020-01-01-00")
+        take("daily-2020-01-01")
+        expect(killed_at(guest, 2), "it was not killed behind its record")
+        turn(directory, "hour")
+        take(backup)
+        expect(killed_at(guest, 5) and os.path.exists(new.outside(f"{images}/310/vm-310-disk-0.raw")), "its disk has not moved")
+        turn(f"{images}/310", "day")
+        new.command("cancel", source, 310)
+        has(directory, 310, ["backup", "daily", "hourly"])
+        expect(not os.path.exists(new.outside(f"{images}/310")), "the target keeps a part of the guest")
+
+        expect(killed_at(guest, 5), "it was not killed before its disk")
+        turn(directory, "week")
+        guests, said = move_all(new, source, "pool", "--yes")
+        expect(not guests[310]["notes"] and not os.path.exists(new.outside(directory)), said)
+        has(f"{images}/310", 310, ["backup", "daily", "hourly", "weekly"])

@@ -17,6 +17,11 @@ my $FLOCK = 's s x4 q q i x4';
 my $NO_OTHER_WRITER = 201;    # the byte that QEMU locks to say so
 my $CLOSES_WITHIN = 5;
 
+# From cli/snapshots/turn.c and cli/backup/held.c.
+my $DAY = qr/\d{4}-\d\d-\d\d/a;
+my $OF_BACKUP = qr/backup-[\da-f]{8}-${DAY}T\d{6}Z(?:[.]part)?/a;
+my $AUTOMATIC = qr/hourly-$DAY-\d\d|daily-$DAY|weekly-from-$DAY|$OF_BACKUP/a;
+
 # From common/wire/ioctls.h and snapshot.h.
 my $IOCTL_FENCE = 0x8008_dc43;
 my ($REFUSED_LEVEL, $REFUSED_OPEN) = (1, 15);
@@ -59,6 +64,24 @@ sub rollback_remains ($disk) {
 sub renames ($from, $to) {
     my $below = dirname($to) . '/.snapshots/';
     return (map { [$_, $below . basename(dirname($_)) . '/' . basename($to)] } snapshots($from)), [$from, $to];
+}
+
+# Schedules and backups take and delete these at any time, and no guest's configuration names them.
+sub is_automatic ($path) {
+    return $path =~ m{/[.]snapshots/(?:$AUTOMATIC)/[^/]+\z};
+}
+
+# Gives the automatic snapshots that $from has by now to $to. Neither disk has to exist, but if both do they are two.
+# Returns those that stay.
+sub carry_automatic ($from, $to) {
+    return if -e $to && -e $from;
+    my @pairs = grep { is_automatic($_->[0]) } renames($from, $to);
+    return map { $_->[0] } grep { !_carry(@$_) } @pairs;
+}
+
+# False if it stays. Nothing is replaced.
+sub _carry ($from, $to) {
+    return !-e $to && eval { rename_all([$from, $to]); 1 } || !-e $from;
 }
 
 # Removes what is empty of a guest's directory, and makes its changes durable: Proxmox VE is about to record them.

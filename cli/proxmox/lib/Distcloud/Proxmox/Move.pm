@@ -6,7 +6,8 @@ package Distcloud::Proxmox::Move;
 #   2. Reserve a number with a locked, empty configuration.
 #   3. Record the plan in the source (VMID.move). From here a repeated command goes on with it.
 #   4. Rename the files one by one. Renaming their directory would take along calls that wait in a partitioned
-#      site, such as an unlink, since these name the directory by its inode.
+#      site, such as an unlink, since these name the directory by its inode. Snapshots of schedules and backups are not
+#      in the plan, since they come and go. Those that exist by then follow their disk.
 #   5. Fence again, since the guest may have been started meanwhile. If it was, or has changed, undo everything.
 #      Otherwise take the disks from hosts that are away.
 #   6. Give the new directory the schedules of the old ones, and write the configuration.
@@ -172,7 +173,8 @@ sub _plan ($self, $copy, $disks, $number) {
     my @renames;
     for my $volid (sort keys %$disks) {
         my $name = $plan->{names}{$volid};
-        push(@renames, Distcloud::Proxmox::Disks::renames($disks->{$volid}, "$self->{images}/$number/$name"));
+        push(@renames, grep { !Distcloud::Proxmox::Disks::is_automatic($_->[0]) }
+            Distcloud::Proxmox::Disks::renames($disks->{$volid}, "$self->{images}/$number/$name"));
         push($plan->{notes}->@*, "$name is not in the configuration: a rescan adds it as unused")
             if $config !~ m{:$number/\Q$name\E(?:,|$)}m;
     }
@@ -309,6 +311,12 @@ sub _images (@paths) {
     return grep { !m{/[.]snapshots/[^/]+/[^/]+\z} } @paths;
 }
 
+# Gives the automatic snapshots the names of that side. Returns a note for each that keeps its own.
+sub _carry ($move, $side) {
+    my @disks = grep { _images($_->[0]) } $move->{renames}->@*;
+    return map { "$_ stays behind" } map { Distcloud::Proxmox::Disks::carry_automatic($_->[1 - $side], $_->[$side]) } @disks;
+}
+
 sub _settle ($move) {
     my @directories = uniq(map { dirname($_) } _images(_paths($move, 1), _paths($move, 0)));
     Distcloud::Proxmox::Disks::settle($_) for @directories;
@@ -344,7 +352,8 @@ sub _begin ($self, $done) {
 # That cluster drops its copy when the last disk has gone.
 sub _check_plan ($self, $move) {
     my $copy = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json") // $move->{copy};
-    my @snapshots = map { Distcloud::Proxmox::Disks::snapshots($_) } _images(_paths($move, 0));
+    my @snapshots = grep { !Distcloud::Proxmox::Disks::is_automatic($_) }
+        map { Distcloud::Proxmox::Disks::snapshots($_) } _images(_paths($move, 0));
     my $change = first { basename($_) !~ /-cloudinit/ } values($self->_disks($copy)->%*), @snapshots;
     $change //= 'its configuration' if json()->encode($copy) ne json()->encode($move->{copy});
     die "guest $self->{vmid} has changed since the move began ($change), so repeat the command\n" if $change;
@@ -353,8 +362,9 @@ sub _check_plan ($self, $move) {
 
 sub _undo ($self, $move) {
     Distcloud::Proxmox::Disks::rename_back($move->{renames}->@*);
+    my @notes = _carry($move, 0);
     _settle($move);
-    warn("guest $self->{vmid}: $_\n") for Distcloud::Proxmox::Schedules::give_back($move);
+    warn("guest $self->{vmid}: $_\n") for @notes, Distcloud::Proxmox::Schedules::give_back($move);
     Distcloud::Proxmox::Copies::save($self->{source}, "$self->{vmid}.json", $move->{copy})
         if !Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
     Distcloud::Proxmox::Copies::forget($move->{target}, $move->{vmid})
@@ -369,10 +379,12 @@ sub _undo ($self, $move) {
 sub _rename ($self, $move) {
     $self->_reserve($move);
     my $error = eval {
+        _carry($move, 1);    # before a schedule of the target finds a disk without them, and takes their names
         Distcloud::Proxmox::Disks::rename_all($move->{renames}->@*);
         Distcloud::Proxmox::Disks::fence(_paths($move, 1));
         $self->_check_plan($move);
         Distcloud::Proxmox::Disks::take($_) for _images(_paths($move, 1));
+        push($move->{notes}->@*, _carry($move, 1));
         '';
     } // $@;
     if ($error) {
