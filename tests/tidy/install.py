@@ -80,13 +80,15 @@ def check_tunnel(prefix):
 
 
 def check_paths(prefix):
-    """What the manual and the templates name of ours below /usr is where the package has it."""
+    """What the manual and the templates name of ours below /usr is where a package has it."""
+    with open(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../cli/proxmox/package")) as f:
+        for_proxmox = set(re.findall(r'"\$root/usr/([^"]+)"', f.read()))
     pages = [path for pattern in ("doc/distcloud/**/*.md", "man/man8/*", "distcloud/templates/**/*.y*ml")
              for path in glob.glob(f"{prefix}/share/{pattern}", recursive=True)]
     for page in pages + [os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../README.md")]:
         with open(page) as f:
             named = re.findall(r"(?<![\w/.])(?:/usr(?:/local)?|(?=/s?bin/))/([\w/.@-]*distcloud[\w/.@-]*)", f.read())
-        for path in sorted({path.rstrip(".") for path in named}):
+        for path in sorted({path.rstrip(".") for path in named} - for_proxmox):
             there = os.path.join(prefix, path)
             if not os.access(there, os.X_OK if "bin/" in path else os.F_OK):
                 yield f"{os.path.basename(page)} names /usr/{path}, which is not installed"
