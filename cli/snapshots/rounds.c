@@ -307,7 +307,7 @@ static json_t *run_mount(void *ctx, unsigned job)
 
 		tell_clock(m.all.now_s);
 		turns_add(turns, gather(apart_on_each(&apart), dir));
-	} else if (rc < 0 && !is_too_early(rc)) {
+	} else if (rc < 0 && rc != -ENOTDIR && !is_too_early(rc)) { /* a single disk may be mounted */
 		fail("cannot find the schedules in %s: %s", shown(dir, NULL), call_why(rc));
 		json_array_append_new(turns, failed_turn(dir, &(struct schedule){0}, machine_time_s()));
 	}

@@ -179,11 +179,12 @@ int schedules_find(int dir, bool of_cluster, unsigned most, struct founds *out)
 {
 	struct ioctl_schedules q = {.from = 1, .local = !of_cluster};
 	project_t project = 0;
-	unsigned of_project = 0;
+	unsigned of_project = 0, pages = 0;
 	int rc = 0;
 
 	while (q.from && (rc = ask_page(dir, &q)) == 0) {
 		struct cursor c = {q.page, q.bytes, false};
+		const project_t asked = file_project(q.from);
 		struct found f;
 
 		out->now_s = cursor_u64(&c);
@@ -195,9 +196,14 @@ int schedules_find(int dir, bool of_cluster, unsigned most, struct founds *out)
 			out->at = mem_resize(out->at, out->n + 1, sizeof(*out->at));
 			out->at[out->n++] = f;
 		}
-		if (project && of_project >= most && file_project(q.from) == project) {
-			q.from = project_last_id(project) + 1;
+		const project_t next = file_project(q.from);
+
+		/* A member can cause any number of pages without a schedule, by attributes that are void. */
+		pages = next == asked ? pages + 1 : 0;
+		if (next && (pages >= most || (next == project && of_project >= most))) {
+			q.from = project_last_id(next) + 1;
 			q.skip = 0;
+			pages = 0;
 		}
 	}
 	return rc;

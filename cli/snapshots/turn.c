@@ -134,7 +134,7 @@ static bool exists(const struct place *p, const char *name)
 {
 	const int dir = place_taken(p, name);
 	struct names names = {0};
-	const bool found = dir >= 0 && (p->file ? faccessat(dir, p->file, F_OK, 0) == 0
+	const bool found = dir >= 0 && (p->file ? faccessat(dir, p->file, F_OK, AT_SYMLINK_NOFOLLOW) == 0
 	                                        : names_read(dir, &names) == 0 && names.n > 0);
 
 	names_free(&names);
@@ -236,7 +236,8 @@ static void look_around(struct turn *t)
 	for (unsigned i = 0; i < own.n; i++) {
 		const struct schedule *other = &own.at[i];
 
-		if (other->period != t->s->period || other->each)
+		if (other->period != t->s->period || other->each ||
+		    (t->p->file && other->file[0] && !schedule_is_for(t->p, other)))
 			continue;
 		t->keep = MAX(t->keep, MIN(other->keep, KEEP_MAX));
 		if (other->file[0] && !t->p->file) {

@@ -6,7 +6,7 @@ usage: schedules.py BINDIR DIRECTORY [PART...]
 
 PART:  guests     (the default) --each on three machines at once; mv; a guest that fails; a disk that is left out or deleted
        clocks     wrong clocks of one machine, of the leader and of all servers; a schedule that nobody runs
-       owners     users and a project's member, their links and attributes; handing over; more schedules than a page has
+       owners     users and a project's member, their links and attributes; handing over; single files; more schedules than a page has
        together   three machines take and prune at once, again and again
        silent     a guest whose host stands still stops no other's snapshot
 """
@@ -298,6 +298,26 @@ def many(cluster):
     shutil.rmtree(top)
 
 
+def single_files(cluster):
+    vm = os.path.dirname(Image(cluster, "/single/a", MIB, 0).at())
+    Image(cluster, "/single/b", MIB, 0)
+    for day in (1, 2, 3):
+        if day > 1:
+            age(vm, TODAY, f"daily-2020-02-0{day}")
+        schedule(cluster, f"{vm}/a", "day", 1)
+        schedule(cluster, f"{vm}/b", "day", 3)
+        timers(cluster)
+    found = [sorted(os.listdir(f"{vm}/.snapshots/{name}")) for name in taken(vm)]
+    expect(f"each file keeps its own number: {found}", found == [["b"], ["b"], ["a", "b"]])
+
+    bound = f"{cluster.root}/bound"
+    open(bound, "wb").close()
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind "$1" "$2" && shift 2 && exec "$@"', "sh", f"{vm}/a", bound,
+                           f"{cluster.bindir}/distcloud", "--config", "/nowhere", *SERVICE], capture_output=True, text=True, env=clock(0))
+    expect(f"the mount of a single disk is no failure: {done.stderr}", done.returncode == 0)
+    shutil.rmtree(vm)
+
+
 def member(cluster):
     cluster.distcloud("project", "create", "geo")
     Image(cluster, "/geo/vm/disk", MIB, 0)
@@ -322,6 +342,7 @@ def member(cluster):
 def owners(cluster):
     users(cluster)
     many(cluster)
+    single_files(cluster)
     member(cluster)
 
 
