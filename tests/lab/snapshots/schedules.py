@@ -138,6 +138,7 @@ def guests(cluster):
     top, disks = f"{mount(cluster)}/vm", [Image(cluster, f"/vm/{n}/disk", MIB, 4096) for n in range(4)]
     second = Image(cluster, "/vm/0/second", MIB, 4096)
     os.mkdir(f"{top}/empty")
+    cluster.distcloud("policy", "set", "--trash", "1d")
     schedule(cluster, top, "day", 2, "--each")
     schedule(cluster, f"{top}/1", "week", 1)
     timers(cluster, (0, 1, 2))
@@ -184,6 +185,9 @@ def guests(cluster):
     snapshot(cluster, "delete", f"{top}/0", "daily-2020-02-04", "--yes")
     snapshot(cluster, "run", top)
     is_quiet(cluster)
+    deleted = json.loads(cluster.distcloud("trash", "list", "--json"))["entries"]
+    expect(f"the trash has the disks, and nothing that was pruned: {deleted}",
+           sorted(e["path"] for e in deleted) == ["/moved/0/second", "/moved/3/more/disk", "/moved/stray"])
     snapshot(cluster, "unschedule", top)
     shutil.rmtree(f"{top}/1")
     expect("none is left", listed(cluster) == [] and timers(cluster) == [])
