@@ -166,6 +166,8 @@ static void add_server(const struct hint *h, struct cluster_status *status, cons
 	const struct sess *sess = sessions_of_server(h, s->id);
 	struct status_server *o = hint_add_server(h, status, s);
 
+	if (sess && o->state == SERVER_DRAINED && sess_lapsed(h, sess))
+		sess = NULL; /* a size would say that it runs: see server_runs() */
 	STATUS_SET_TEXT(status, o, machine, s->machine);
 	put_host(h, status, o, s->addr);
 	STATUS_SET(o, session, s->session);
