@@ -33,7 +33,7 @@ if(TARGET dc_net)
 	install(DIRECTORY ${wants} DESTINATION lib/systemd/system)
 	install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distcloud-notify.service distcloud-notify.timer
 		DESTINATION lib/systemd/system)
-	install(PROGRAMS notify/webhook RENAME notify-webhook DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
+	install(FILES notify/webhook RENAME notify-webhook DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 	install(PROGRAMS distcloud-quorate DESTINATION ${CMAKE_INSTALL_SBINDIR})
 	install(FILES distcloud-quorate.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 	install(FILES distcloud.bash RENAME distcloud DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)

@@ -433,7 +433,7 @@
 	X(NOTIFY_SILENT, "notify-silent", WARNING, NOTHING, \
 	  "the machine of {server} has not looked for problems to mail for {n} h", \
 	  "run systemctl start distcloud-notify.timer there, and see journalctl -u distcloud-notify; " \
-	  "without systemd, let cron call distcloud notify run every minute") \
+	  "without systemd, let cron call this every minute: distcloud notify run") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \

@@ -27,6 +27,8 @@
 #define json_array_foreach(array, i, value) for ((i) = 0; ((value) = json_array_get(array, i)); (i)++)
 #define json_object_foreach(object, key, value) \
 	for (void *it = json_object_iter(object); ((value) = json_next(&it, &(key)));)
+#define json_object_foreach_safe(object, next, key, value) \
+	for ((next) = json_object_iter(object); ((value) = json_next(&(next), &(key)));)
 
 #define TestSuite(...) struct suite_of_tests
 #define Test(suite, name, ...) void suite##_##name(void)

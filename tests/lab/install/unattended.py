@@ -65,8 +65,14 @@ def disk_dies(reader, boxes, first, second, third):
     dying = max(s["id"] for s in first.json("status")["servers"] if s["kind"] == "core" and s["host"] == "st2")
     for n in range(12):
         reader.store(first, f"more{n}")
-    first.run(f"mkdir -p {GUESTS}/101")
-    image = f"/proc/{first.init()}/root{GUESTS}/101/disk.qcow2"
+    path = f"{GUESTS}/101/disk.qcow2"
+
+    def begins_there():
+        """The disk is small, and gets few blocks. Each cluster that the guest allocates is written into the first one."""
+        first.run(f"mkdir -p {GUESTS}/101; rm -f {path}; echo x | dd of={path} conv=fsync status=none")
+        return any(row["server"] == dying and row["blocks"] for row in first.json(f"file show {path}")["blocks"])
+    wait_for("a file whose first block is on that disk", begins_there, 300)
+    image = f"/proc/{first.init()}/root{path}"
     qemu_img("convert", "-O", "qcow2", f"{reader.cities.directory}/guest.raw", image)
     first.healthy(10)
     guest = Guest(image)
@@ -97,7 +103,8 @@ def scheduler_is_removed(cities, reader, first):
     fourth.end()
     first.soon_says("distcloud machine remove --yes st4")
     first.run(f"mkdir {GUESTS}/102; head -c 1M /dev/urandom >{GUESTS}/102/disk.raw; sync {GUESTS}/102/disk.raw")
-    first.write("/etc/systemd/system/distcloud-schedules.timer.d/quick.conf", "[Timer]\nOnActiveSec=5s\nOnUnitInactiveSec=5s\n")
+    first.write("/etc/systemd/system/distcloud-schedules.timer.d/quick.conf", "[Timer]\nOnActiveSec=5s\nOnUnitInactiveSec=5s\n"
+                "RandomizedDelaySec=0\n")
     first.run("systemctl daemon-reload; systemctl try-restart distcloud-schedules.timer")
     for guest, disk in (("101", "disk.qcow2"), ("102", "disk.raw")):
         wait_for(f"a snapshot of {guest}", lambda g=guest: "hourly-" in first.run(f"distcloud snapshot list {GUESTS}/{g}"), 300, 2)
