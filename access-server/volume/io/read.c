@@ -434,6 +434,8 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 			piece_take(p, r, m->payload);
 			return true;
 		}
+	} else if (r->status == STATUS_OK && p->op->chunk && b && !version_eq(rpc->m.read.min, b->freed)) {
+		p->tried = 0; /* no failure: a write to another part of the block has overtaken it */
 	} else if (r->status == STATUS_BAD_PAGE) {
 		p->bad |= 1u << i;
 		lag_note_bad(f, p->no, m->src, r->off / PAGE_BYTES);
@@ -582,7 +584,7 @@ static void piece_bad(struct read_piece *p)
 	}
 }
 
-/* Only the nearest replica is asked, and once. */
+/* Only the nearest replica is asked. */
 static void piece_of_chunk_next(struct read_piece *p)
 {
 	if (p->tried)
