@@ -140,7 +140,7 @@ bool reclaim_grace_over(struct hint *h, session_id_t id);
 nsec_t reclaim_grace_left(struct hint *h, session_id_t id); /* it may be by then at the latest; 0: now */
 void reclaim_grace_drop(struct hint *h);
 
-/* --- evidence.c: admin/health.c judges by it --- */
+/* --- evidence.c: admin/health/health.c judges by it --- */
 /* False unless the very process that has the session is known to live. A session stays valid for seconds after
  * its server has died, and a successor with an empty disk may be connected by then. */
 bool evidence_alive(const struct hint *h, const struct sess *s);
