@@ -1,5 +1,6 @@
 /* Files in places where others may have put links. */
 #include "cli/backup/private.h"
+#include "cli/trash/discard.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -106,11 +107,11 @@ int dir_remove(int dir, const char *name)
 	int rc = fd < 0 ? fd : names_read(fd, &names);
 
 	for (unsigned i = 0; i < names.n; i++)
-		if (unlinkat(fd, names.entry[i]->d_name, 0) < 0)
+		if (discard_at(fd, names.entry[i]->d_name, 0) < 0)
 			rc = -errno;
 	names_free(&names);
 	shut(fd);
-	return rc == 0 && unlinkat(dir, name, AT_REMOVEDIR) < 0 ? -errno : rc;
+	return rc == 0 && discard_at(dir, name, AT_REMOVEDIR) < 0 ? -errno : rc;
 }
 
 int dir_sync(int dir)
@@ -180,13 +181,13 @@ int plain_write(int dir, const char *name, struct span text)
 	char *part = mem_printf("%s" PART_ENDING, name);
 	int fd, rc;
 
-	(void)unlinkat(dir, part, 0);
+	(void)discard_at(dir, part, 0);
 	fd = openat(dir, part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
 	rc = fd < 0 ? -errno : write_all(fd, text.p, text.len, 0);
 	if (rc == 0 && (fsync(fd) < 0 || renameat(dir, part, dir, name) < 0))
 		rc = -errno;
 	if (rc < 0)
-		(void)unlinkat(dir, part, 0);
+		(void)discard_at(dir, part, 0);
 	shut(fd);
 	mem_free(part);
 	return rc < 0 ? rc : dir_sync(dir);
