@@ -79,6 +79,36 @@ def snapshots(lab):
     nothing_is_left(node, "dc", 200, 201)
 
 
+def destroyed(lab):
+    """A guest that was once rolled back is destroyed, and comes back as the how-to says."""
+    node, other, distcloud = lab.east1, lab.east2, lab.cluster.distcloud
+    top = node.outside(node.directory("dc"))
+    distcloud("policy", "set", "--trash", "7d")
+    volid, content = new_disk(node, "dc", 203)
+    node("volume_snapshot", volid, "one")
+    taken = content.copy()
+    roll_back(node, [volid], "one")
+    content.write(node.file(volid))
+    node.configure(203, f"scsi0: {volid}\n", "dc")
+    node("vdisk_free", volid)
+    os.unlink(node.config_path(203))
+    nothing_is_left(node, "dc", 203)
+
+    for path in "images/203", "guests/203.json":
+        distcloud("trash", "restore", f"{top}/{path}")
+    config = run(["perl", "-MJSON::PP", "-0777", "-ne", "print JSON::PP->new->decode($_)->{config}", f"{top}/guests/203.json"])
+    expect(config == f"scsi0: {volid}\n", config)
+    node.configure(203, config, "dc")
+    other("activate_volumes", [volid])
+    content.check(other.file(volid))
+    roll_back(other, [volid], "one")
+    taken.check(node.file(volid))
+    distcloud("policy", "set", "--trash", "off")
+    node("vdisk_free", volid)
+    os.unlink(node.config_path(203))
+    nothing_is_left(node, "dc", 203)
+
+
 def interrupted_rollback(lab):
     node = lab.east1
     volid, content = new_disk(node, "dc", 205)

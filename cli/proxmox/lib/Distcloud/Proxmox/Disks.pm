@@ -23,7 +23,7 @@ my $OF_BACKUP = qr/backup-[\da-f]{8}-${DAY}T\d{6}Z(?:[.]part)?/a;
 my $AUTOMATIC = qr/hourly-$DAY-\d\d|daily-$DAY|weekly-from-$DAY|$OF_BACKUP/a;
 
 # From common/wire/ioctls.h and snapshot.h.
-my $IOCTL_FENCE = 0x8008_dc43;
+my ($IOCTL_FENCE, $IOCTL_DISCARD) = (0x8008_dc43, 0xc010_dc48);
 my ($REFUSED_LEVEL, $REFUSED_OPEN) = (1, 15);
 my $UPGRADE = 'the upgrade of distcloud is not finished; see distcloud upgrade';
 
@@ -160,6 +160,15 @@ sub fence (@paths) {
         }
     }
     return;
+}
+
+# Like unlink, but the file does not go to the trash. If the datastore refuses the request, it does.
+sub discard ($path) {
+    my (undef, $inode) = lstat($path);
+    if (defined($inode) && sysopen(my $directory, dirname($path), O_RDONLY)) {
+        ioctl($directory, $IOCTL_DISCARD, my $request = pack('Q L L', $inode, 0, 0));
+    }
+    return unlink($path);
 }
 
 # True if a guest in any site has the disk by NBD. An export holds QEMU's lock, which Proxmox VE's own QEMU never takes.

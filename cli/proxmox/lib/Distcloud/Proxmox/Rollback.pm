@@ -84,7 +84,8 @@ sub _begin () {
 # $work rolls one of the disks back, durably.
 sub run ($disk, $work) {
     eval { $has_begun || _begin(); $work->(); 1 } or die($@ =~ s/\n\z//r . ". Then $HOW_TO_REPEAT\n");
-    unlink(_mark($disk)) or $!{ENOENT} or die 'cannot remove ' . _mark($disk) . ": $!\n";
+    # Out of the trash it would come back with the guest's directory.
+    Distcloud::Proxmox::Disks::discard(_mark($disk)) or $!{ENOENT} or die 'cannot remove ' . _mark($disk) . ": $!\n";
     Distcloud::Proxmox::Disks::settle(dirname($disk));
     delete $asked{$disk};
     $has_begun = 0 if !%asked;
