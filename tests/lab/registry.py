@@ -442,6 +442,7 @@ TESTS = [
             full("trash_mistakes", 40, words="mistakes", needs="rsync", megabytes=400),
             full("trash_lost", 20, words="lost", megabytes=400),
             soak("trash-space", "the trash gives way to a neighbour and to a quota, and is drained", words="space"),
+            soak("trash-catalog", "the trash gives way before the catalog is full", words="catalog"),
             soak("trash-warning", "guests run on deleted images, by the mount and by NBD", words="warning"),
             needs="qemu-io"),
     *script("snapshots/snapshots_lost.py", full("snapshots_lost", 40, megabytes=600)),

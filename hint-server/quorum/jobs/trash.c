@@ -280,7 +280,7 @@ static void find_for_quota(struct hint *h, struct purge_batch *b)
 			find_in_project(h, &p, b);
 }
 
-/* Its size is known only after a commit. */
+/* Its size is known only after a commit. While it is copied, free pages count as used, and no purge helps. */
 static void find_for_catalog(struct hint *h, struct purge_batch *b)
 {
 	nsec_t *due = &h->leader->jobs.trash.catalog_due;
@@ -288,7 +288,7 @@ static void find_for_catalog(struct hint *h, struct purge_batch *b)
 
 	b->cause = TRASH_CATALOG;
 	kv_space(h->kv, &used, &total);
-	if (!catalog_nearly_full(used, total) || hint_now(h) < *due)
+	if (!catalog_nearly_full(used, total) || kv_copying(h->kv) || hint_now(h) < *due)
 		return;
 	*due = hint_now(h) + NSEC_SEC;
 	take_all(h, oldest_of_all(h), b, UINT64_MAX, BATCH_MAX);

@@ -7,6 +7,7 @@ PART:  daily      (the default) rm -r of a guest with snapshots; rm of a running
        mistakes   rsync --delete, mv over a disk, into a project and into a group; paths that are deleted twice, made
                   again or made by a stranger; a shell in the deleted directory; bad input
        space      a writer and deleter beside a neighbour; the oldest goes first; a quota; a removed project; a drain
+       catalog    the trash gives way before the catalog is full
        warning    deleted images of guests on the mount and on NBD, beside a temporary file, with the trash off
        lost       rescue and restore of the catalog, from a copy in which a file was in the trash
 """
@@ -26,6 +27,7 @@ from lab.faults.restoring import bring_back, start_core
 from lab.monitoring.watching import host, request, serve_http
 from lab.nbd import nbd_lab
 from lab.operations.draining import state
+from lab.operations.rare_remedies import grow_catalog
 from lab.snapshots.images import MIB, PAGE, Image, command, names, read, same, snapshot
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drill import lost_votes
@@ -368,6 +370,20 @@ def space(cluster):
         step(part.__name__)
 
 
+def catalog(cluster):
+    """Each file takes 1 MiB of a catalog of 256."""
+    cluster.distcloud("policy", "set", "--trash", "7d")
+    began = time.monotonic()
+    for n in range(320):
+        expect(f"the catalog has space for file {n}", grow_catalog(path := f"{mount(cluster)}/{n:03}"))
+        os.unlink(path)
+        time.sleep(max(0, began + n / 10 - time.monotonic()))
+    expect("status says so", "catalog" in str(checks(cluster, "trash-gives-way")))
+    left = [e["path"] for e in entries(cluster)]
+    step(f"{len(left)} are left")
+    expect(f"they are the newest: {left}", left == [f"/{n:03}" for n in range(320 - len(left), 320)])
+
+
 # --- the others ---
 
 def warning(cluster):
@@ -423,7 +439,7 @@ def lost(cluster):
         one.check(1)
 
 
-PARTS = {part.__name__: part for part in (daily, mistakes, space, warning, lost)}
+PARTS = {part.__name__: part for part in (daily, mistakes, space, catalog, warning, lost)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
@@ -441,4 +457,5 @@ if __name__ == "__main__":
         raise Failure(f"the parts are {', '.join(PARTS)}")
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=2 if "space" in WANTED else 1,
                                       hints=(1, 0, 0) if "lost" in WANTED else (),
-                                      options={"hint": {"recover_after": "1s"}, "core": {"capacity": "256MiB", "journal": "8MiB"}})))
+                                      options={"hint": {"recover_after": "1s", "catalog": "256MiB"},
+                                               "core": {"capacity": "256MiB", "journal": "8MiB"}})))
