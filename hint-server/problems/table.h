@@ -395,8 +395,8 @@
 	/* --- deleted files --- */ \
 	X(DELETED_IN_USE, "deleted-in-use", WARNING, NOTHING, \
 	  "{name}{more} was deleted, but is still in use", \
-	  "if a guest runs on it, give it its name back with distcloud trash restore PATH before that " \
-	  "guest stops; otherwise end the program that has it (lsof +L1)") \
+	  "if a guest runs on it, give it its name back before that guest stops: distcloud trash restore " \
+	  "PATH; otherwise end the program that has it (lsof +L1)") \
 	X(TRASH_GIVES_WAY, "trash-gives-way", WARNING, NOTHING, \
 	  "the trash has given up files before their time in the last hour: {detail}", \
 	  "restore what you need now, see distcloud trash list; then add space, or delete files") \

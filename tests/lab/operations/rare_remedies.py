@@ -10,7 +10,6 @@ PART:  catalog   the catalog grows to its limit, which is raised
        journal   a hint server cannot write an incident
 """
 
-import errno
 import itertools
 import json
 import os
@@ -23,6 +22,7 @@ from lab.durability.committer import Committer, last_commit
 from lab.faults.lost_reads import put, read_within
 from lab.install.remedy_steps import ends, follow, told
 from lab.monitoring.watching import expect, incidents
+from lab.operations.troubles import grow_catalog
 from cluster import Cluster, Server, main_guard, run, wait_for
 
 MIB = 1 << 20
@@ -54,18 +54,6 @@ def configure(server, **options):
 
 
 # --- catalog ---
-
-def grow_catalog(path):
-    """By about 1 MiB. False: there is no space."""
-    try:
-        with open(path, "wb") as f:
-            for n in range(15):
-                os.setxattr(f.fileno(), f"user.{n}", os.urandom(60000))
-    except OSError as e:
-        expect(e.errno == errno.ENOSPC, e)
-        return False
-    return True
-
 
 def catalog(cluster, shell):
     paths = (f"{cluster.mount(cluster.sites[0])}/{n}" for n in itertools.count())

@@ -1,6 +1,7 @@
 """Troubles of servers that still run, such as a firewall or a disk that hangs, and whether one may stop."""
 
 import contextlib
+import errno
 import os
 import subprocess
 
@@ -15,6 +16,19 @@ def ctl(cluster, *words):
 
 def may_stop(cluster, server):
     return ctl(cluster, "server", "ok-to-stop", str(server.id))[0] == 0
+
+
+def grow_catalog(path):
+    """By about 1 MiB. False: there is no space."""
+    try:
+        with open(path, "wb") as f:
+            for n in range(15):
+                os.setxattr(f.fileno(), f"user.{n}", os.urandom(60000))
+    except OSError as e:
+        if e.errno != errno.ENOSPC:
+            raise
+        return False
+    return True
 
 
 def put(path, data):

@@ -27,7 +27,7 @@ from lab.faults.restoring import bring_back, start_core
 from lab.monitoring.watching import host, request, serve_http
 from lab.nbd import nbd_lab
 from lab.operations.draining import state
-from lab.operations.rare_remedies import grow_catalog
+from lab.operations.troubles import grow_catalog
 from lab.snapshots.images import MIB, PAGE, Image, command, names, read, same, snapshot
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drill import lost_votes
