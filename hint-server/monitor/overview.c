@@ -40,6 +40,20 @@ json_t *incident_json(const struct incident *i)
 	return o;
 }
 
+static json_t *scrub_json(const struct report_scrub *s)
+{
+	json_t *o = json_object();
+
+	admin_put_bool(o, "running", s->running);
+	admin_put_bool(o, "overdue", s->overdue);
+	admin_put_bool(o, "stalled", s->stalled);
+	admin_put(o, "bytes_scrubbed", s->bytes);
+	admin_put(o, "completed_ms", s->completed_ms);
+	if (s->scheduled)
+		admin_put(o, "next_in_s", DIV_UP((uint64_t)s->next_ms, 1000));
+	return o;
+}
+
 static json_t *server_json(const struct view *v, const struct view_server *s)
 {
 	json_t *o = json_object();
@@ -47,6 +61,7 @@ static json_t *server_json(const struct view *v, const struct view_server *s)
 	admin_put(o, "id", s->id);
 	admin_put_text(o, "kind", view_kind(s->kind));
 	admin_put_text(o, "site", view_site(v, s->site));
+	admin_put_text(o, "machine", s->machine);
 	admin_put_bool(o, "up", s->heard);
 	admin_put_bool(o, "fenced", s->heard && s->figures.fenced);
 	admin_put_bool(o, "drained", s->drained);
@@ -54,7 +69,10 @@ static json_t *server_json(const struct view *v, const struct view_server *s)
 	admin_put(o, "space_bytes", s->figures.space_bytes);
 	admin_put(o, "free_bytes", s->figures.free_bytes);
 	admin_put(o, "memory_bytes", s->figures.memory_bytes);
+	admin_put(o, "bad_pages", s->figures.bad_pages);
 	json_object_set_new(o, "io", io_json(&s->rate));
+	if (s->figures.disk)
+		json_object_set_new(o, "scrub", scrub_json(&s->figures.scrub));
 	return o;
 }
 
@@ -218,6 +236,27 @@ static json_t *drills_json(const struct summary_drills *d)
 	return o;
 }
 
+static void add_datastore(const struct summary_datastore *d, json_t *o)
+{
+	json_t *space = json_object(), *trash = json_object(), *schedules = json_object();
+	json_t *listed = json_array();
+
+	admin_put(space, "total", d->usable_bytes);
+	admin_put(space, "free", d->free_bytes);
+	admin_put(trash, "keep_s", d->trash_keep_s);
+	admin_put(trash, "entries", d->trash_entries);
+	admin_put(trash, "bytes", d->trash_bytes);
+	for (const struct summary_schedule *s = d->schedule; s < d->schedule + d->listed; s++)
+		json_array_append_new(listed, json_pack("{ssssss}", "path", s->path, "every", s->every, "state",
+		                                        s->state));
+	admin_put(schedules, "count", d->schedules);
+	admin_put(schedules, "unlisted", d->attention - MIN(d->attention, (uint64_t)d->listed));
+	json_object_set_new(schedules, "attention", listed);
+	json_object_set_new(o, "space", space);
+	json_object_set_new(o, "trash", trash);
+	json_object_set_new(o, "schedules", schedules);
+}
+
 static void add_summary(const struct summary *s, json_t *o)
 {
 	admin_put(o, "leader", s->leader);
@@ -229,6 +268,8 @@ static void add_summary(const struct summary *s, json_t *o)
 		                              (json_int_t)s->local_behind_ms));
 	if (s->drills.scheduled || s->drills.running || s->drills.passed_ms)
 		json_object_set_new(o, "drills", drills_json(&s->drills));
+	if (s->datastore.known)
+		add_datastore(&s->datastore, o);
 	admin_put(o, "problem_count", s->problems);
 	admin_put(o, "problems_unlisted", s->listed.unlisted);
 	json_object_set_new(o, "problems", checks_json(&s->listed));

@@ -77,6 +77,24 @@ static void code_since_problems(struct coder *c, struct summary *s)
 	code_number(c, &s->drills.recovery_ms);
 }
 
+static void code_datastore(struct coder *c, struct summary_datastore *d)
+{
+	d->known = true;
+	code_number(c, &d->usable_bytes);
+	code_number(c, &d->free_bytes);
+	code_number(c, &d->trash_keep_s);
+	code_number(c, &d->trash_entries);
+	code_number(c, &d->trash_bytes);
+	code_number(c, &d->schedules);
+	code_number(c, &d->attention);
+	code_count(c, &d->listed, SUMMARY_SCHEDULES_MAX);
+	for (struct summary_schedule *s = d->schedule; s < d->schedule + d->listed; s++) {
+		CODE_TEXT(c, s->path);
+		CODE_TEXT(c, s->every);
+		CODE_TEXT(c, s->state);
+	}
+}
+
 static void code_entry(struct coder *c, struct roster_entry *e)
 {
 	code_id(c, &e->id);
@@ -159,6 +177,36 @@ static void fill_summary(struct summary *s, const struct cluster_status *status)
 	text_escape(s->safety, sizeof(s->safety), status->safety);
 }
 
+static const char *text_of(const json_t *o, const char *key)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+
+	return text ? text : "";
+}
+
+static void fill_datastore(struct summary_datastore *d, const struct cluster_status *status)
+{
+	const json_t *snapshots = json_object_get(status->other, "snapshots");
+	const json_t *attention = json_object_get(snapshots, "attention");
+
+	d->usable_bytes = status->space_bytes;
+	d->free_bytes = status->space_free;
+	d->trash_keep_s = status->trash_keep_s;
+	d->trash_entries = status->trash_entries;
+	d->trash_bytes = status->trash_bytes;
+	d->schedules = (uint64_t)json_integer_value(json_object_get(snapshots, "schedules"));
+	d->attention = json_array_size(attention);
+	d->listed = (unsigned)MIN(d->attention, (uint64_t)SUMMARY_SCHEDULES_MAX);
+	for (unsigned i = 0; i < d->listed; i++) {
+		const json_t *from = json_array_get(attention, i);
+		struct summary_schedule *s = &d->schedule[i];
+
+		report_path(s->path, text_of(from, "path"), 0);
+		text_escape(s->every, sizeof(s->every), text_of(from, "every"));
+		text_escape(s->state, sizeof(s->state), text_of(from, "state"));
+	}
+}
+
 static void take_checks(struct summary *s, const struct cluster_status *status)
 {
 	checks_take(&s->listed, status, SEVERITY_ERROR, SEVERITY_CRITICAL);
@@ -200,6 +248,10 @@ void summary_write(struct coder *c, const struct cluster_status *status, unsigne
 		return;
 	take_checks(&s, status);
 	code_since_problems(c, &s);
+	if (level < LEVEL_DATASTORE)
+		return;
+	fill_datastore(&s.datastore, status);
+	code_datastore(c, &s.datastore);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -216,6 +268,8 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 		code_entry(&c, &roster[i]);
 	if (c.in.left > 0) {
 		code_since_problems(&c, out);
+		if (c.in.left > 0)
+			code_datastore(&c, &out->datastore);
 	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
 		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
 	}

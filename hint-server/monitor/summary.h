@@ -8,6 +8,8 @@
 #include "hint-server/problems/problems.h"
 
 #define SUMMARY_CHECKS_MAX 12u
+#define SUMMARY_SCHEDULES_MAX 5u
+#define LEVEL_DATASTORE 28 /* the summary has `datastore` */
 
 /* An entry of a status' checks (problems/status.h). */
 struct check {
@@ -35,12 +37,24 @@ struct summary_drills {
 	uint64_t passed_ms, stall_ms, recovery_ms; /* of the last one that has passed; 0: none has */
 };
 
+struct summary_datastore {
+	bool known;
+	uint64_t usable_bytes, free_bytes;
+	uint64_t trash_keep_s, trash_entries, trash_bytes;
+	uint64_t schedules, attention; /* of snapshots; those that the status names */
+	unsigned listed;               /* the first of these */
+	struct summary_schedule {
+		char path[REPORT_PATH_BYTES], every[16], state[16];
+	} schedule[SUMMARY_SCHEDULES_MAX];
+};
+
 struct summary {
 #define X(name) uint64_t name;
 	SUMMARY_NUMBERS(X)
 #undef X
 	uint64_t local_groups, local_waiting, local_behind_ms; /* of local durability; sent with the checks */
 	struct summary_drills drills;                          /* likewise */
+	struct summary_datastore datastore;
 	char safety[400]; /* what the next failure would cost */
 	struct checks listed;   /* the problems, with one for a dead machine or site */
 	struct checks warnings;

@@ -40,6 +40,7 @@ static void copy_servers(const struct monitor *m, struct view *v)
 
 		*out = s->shown;
 		out->heard = member_heard(m, s);
+		snprintf(out->machine, sizeof(out->machine), "%s", s->machine);
 		v->waiting |= out->heard && s->waits;
 		out->clock_ms = s->clock_ms - usual;
 		if (!out->heard)

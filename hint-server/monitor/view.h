@@ -16,6 +16,7 @@ struct view_server {
 	bool votes, lags, drained;
 	int64_t clock_ms;      /* how far its clock is ahead of most others */
 	struct io_sums rate;   /* of figures.io, in the last seconds */
+	char machine[72];      /* as the status names it; "": unknown */
 	struct figures figures;
 };
 

@@ -256,6 +256,8 @@ void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room 
 	X(NUMBER, margin, "margin") /* how many more voters may fail */ \
 	X(NUMBER, catalog_used, "catalog.used") \
 	X(NUMBER, catalog_bytes, "catalog.total") \
+	X(NUMBER, space_bytes, "space.total") /* for files with all their copies, as df says it */ \
+	X(NUMBER, space_free, "space.free") \
 	X(NUMBER, files, "files.total") \
 	X(NUMBER, inodes, "files.inodes") /* of all types, with the root */ \
 	X(NUMBER, files_stale, "files.stale") \

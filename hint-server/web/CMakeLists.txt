@@ -1,7 +1,7 @@
 # The page's files become arrays of bytes (assets.h).
 set(source "#include \"hint-server/web/assets.h\"\n")
 set(rows "")
-foreach(name index.html page.css page.js sites.js charts.js format.js icon.svg)
+foreach(name index.html page.css page.js sites.js inventory.js charts.js format.js icon.svg)
 	set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/${name})
 	file(READ page/${name} bytes HEX)
 	string(REGEX REPLACE "(..)" "0x\\1," bytes "${bytes}")

@@ -255,6 +255,19 @@ static void put_links(struct out *o, size_t field, double per_unit)
 	}
 }
 
+static void put_datastore(struct out *o, const struct summary_datastore *d)
+{
+	if (!d->known)
+		return;
+	single(o, "usable_size_bytes", d->usable_bytes, "Capacity for files with all their copies, as in df.");
+	single(o, "usable_free_bytes", d->free_bytes, "The free part of it.");
+	single(o, "schedules", d->schedules, "Schedules of snapshots.");
+	single(o, "schedules_attention", d->attention, "Those whose state is not ok; at most 20.");
+	single(o, "trash_keep_seconds", d->trash_keep_s, "For how long deleted files are kept; 0: not at all.");
+	single(o, "trash_entries", d->trash_entries, "Files and directories in the trash.");
+	single(o, "trash_bytes", d->trash_bytes, "Their data, without its copies.");
+}
+
 static void put_drills(struct out *o, const struct summary_drills *d)
 {
 	single(o, "drill_scheduled", d->scheduled, "1 if drills run by calendar.");
@@ -318,6 +331,7 @@ static void put_cluster(struct out *o)
 	single(o, "catalog_used_bytes", s->catalog_used, "Size of the catalog.");
 	single(o, "catalog_limit_bytes", s->catalog_bytes, "The size that the catalog may reach.");
 	put_drills(o, &s->drills);
+	put_datastore(o, &s->datastore);
 }
 
 /* --- problems --- */

@@ -219,7 +219,7 @@ TESTS = [
     *script("monitoring/incidents.py",
             quick("incidents", 20, "incidents", megabytes=1000),
             full("incidents_shutdown", 40, words="shutdown", megabytes=400)),
-    *script("monitoring/page.py", full("page", 40)),
+    *script("monitoring/page.py", full("page", 60)),
 
     *script("install/status_remedies.py",
             *(full(f"status_remedies_{part}", 70, words=part, megabytes=2500)

@@ -247,6 +247,16 @@ static void add_catalog(const struct hint *h, struct cluster_status *status)
 		PROBLEM_ADD(status, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
 }
 
+static void add_space(struct hint *h, struct cluster_status *status)
+{
+	struct msg_r_statfs usable = {0};
+
+	if (!h->leader->ready || !space_told(h, 0, &usable))
+		return;
+	STATUS_SET(status, space_bytes, usable.total);
+	STATUS_SET(status, space_free, usable.free);
+}
+
 /* --- files --- */
 
 static bool is_alone(const struct catalog_inode *i)
@@ -386,6 +396,7 @@ static struct cluster_status *make_status(struct hint *h, unsigned files_max)
 		warn_of_few_sites(h, status);
 		clocks_warn(h, status);
 		add_catalog(h, status);
+		add_space(h, status);
 		duplicates_warn(h, status);
 		level_add_status(h, status);
 		mmap_conflict_warn(h, status);

@@ -14,7 +14,14 @@ export function bytes(n) {
 export const rate = (n) => `${bytes(n)}/s`;
 export const duration = (s) => (s >= 1 ? `${digits(s)} s` : `${digits(Number((s * 1000).toFixed(2)))} ms`);
 export const latency = (io) => (io.ops ? duration(io.latency_us / 1e6) : "–");
+export const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
+export const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
 export const plural = (n, word) => `${n} ${word}${n === 1 ? "" : "s"}`;
+
+export function period(s) {
+  const [unit, word] = [[86400, "day"], [3600, "hour"], [60, "minute"]].find(([u]) => s >= 2 * u || s === u) ?? [1, "second"];
+  return plural(Math.round(s / unit), word);
+}
 
 function fill(node, attributes, children) {
   for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, value);

@@ -1,9 +1,10 @@
 // Asks the hint server every other second, and shows what it says.
 import { showHistory, showNow } from "./charts.js";
-import { ask, bytes, duration, html, latency, rate, show, table } from "./format.js";
+import { ask, bytes, day, duration, html, latency, rate, show, table, time } from "./format.js";
+import { showInventory } from "./inventory.js";
 import { showSites } from "./sites.js";
 
-const EVERY_MS = 2000, INCIDENTS_SHOWN = 8;
+const EVERY_MS = 2000, INCIDENTS_SHOWN = 10, SAME_WITHIN_MS = 1000;
 
 function showVerdict(state, sentence, details) {
   document.getElementById("verdict").dataset.state = state;
@@ -52,9 +53,6 @@ function showDurability({ durability }) {
       : `The other sites are ${behind} ms behind.`));
 }
 
-const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
-const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
-
 function showDrills({ drills }) {
   document.getElementById("drills").hidden = !drills;
   if (!drills) return;
@@ -64,10 +62,18 @@ function showDrills({ drills }) {
       + `${duration(stall / 1000)}, and the cluster recovered in ${duration(recovery / 1000)}.` : "No drill has passed yet."));
 }
 
+// One that was opened stays so. It is known by its start, which may still move a little while it goes on.
 function showIncidents(incidents) {
-  const items = incidents.slice(0, INCIDENTS_SHOWN).map((i) => html("li", {},
-    html("b", {}, `${day(i.began_ms)}, ${time(i.began_ms)} to ${i.ended_ms ? time(i.ended_ms) : "now"}: `),
-    i.text, html("small", {}, i.files.join(", "))));
+  const shown = incidents.slice(0, INCIDENTS_SHOWN), apart = (i, ms) => Math.abs(i.began_ms - ms);
+  const opened = [...document.querySelectorAll("#incidents details[open]")].map(({ dataset: { began } }) =>
+    shown.filter((i) => apart(i, began) < SAME_WITHIN_MS).sort((a, b) => apart(a, began) - apart(b, began))[0]);
+  const brief = (ms) => new Date(ms).toLocaleString([], { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+  const items = shown.map((i) => html("li", {},
+    html("details", { "data-began": i.began_ms, ...(opened.includes(i) && { open: "" }) },
+      html("summary", {}, html("b", {}, brief(i.began_ms)), " ",
+        ...(i.lost === "perhaps" ? [html("strong", {}, "Possible loss. ")] : []), i.ended_ms ? "" : "Goes on: ", i.text),
+      html("p", {}, `${day(i.began_ms)}, ${time(i.began_ms)} to ${i.ended_ms ? time(i.ended_ms) : "now"}: ${i.text}`,
+        html("small", {}, i.files.join(", "))))));
   show("incidents", ...(items.length ? items : [html("li", {}, "There have been none.")]));
 }
 
@@ -85,6 +91,7 @@ async function update() {
   showDurability(view);
   showDrills(view);
   showNow(view.io);
+  showInventory(view);
   showImages(view);
   showProjects(view);
   showIncidents(view.incidents);

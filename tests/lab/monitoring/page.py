@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """The page in headless Chromium, while a site is cut off and comes back. History and incidents survive a restart.
+It lists machines and disks, and tells of space, scrubs, schedules and the trash.
 
 usage: page.py BINDIR DIRECTORY
 SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/pictures/page.png is its cut-wide.png.
 WIDTH: of the phone, in pixels.
 """
 
+import functools
 import json
 import os
+import re
+import socket
 import sys
 import time
 
@@ -15,17 +19,28 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.monitoring.browser import Browser
 from lab.monitoring.watching import PORT, Writer, cut_off, expect, host, need, request, serve_http
 from cluster import Cluster, main_guard, wait_for
+from isolate import libc_call
 
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
 MARKUP, MARKUP_SHOWN = "<img src=x onerror=alert(1)>\n\udcff.qcow2", "<img src=x onerror=alert(1)>\\n\\xff.qcow2"
+CLONE_NEWUTS = 0x04000000
 WIDE, PHONE = (1280, 900, "light"), (int(os.environ.get("WIDTH", 360)), 740, "dark")
 # The texts that are broken into lines of fewer than ten letters, or reach beyond their box.
-SQUEEZED = """[...document.querySelectorAll('td, li, h1')].filter(e => {
+SQUEEZED = """[...document.querySelectorAll('td, dd, li, h1')].filter(e => {
     const range = document.createRange(), box = e.closest('section, header').getBoundingClientRect();
-    range.selectNode(e.firstChild ?? e);
+    range.selectNode(document.createTreeWalker(e.querySelector('[open] p') ?? e, NodeFilter.SHOW_TEXT).nextNode() ?? e);
     const lines = range.getClientRects().length;
     return (lines > 1 && range.toString().length < 10 * (lines - 1)) || e.getBoundingClientRect().right > box.right;
 }).map(e => e.textContent)"""
+
+
+def name_machines(cluster):
+    """Each site is one machine: st1, st2, st3."""
+    def become(name):
+        libc_call("unshare", CLONE_NEWUTS)
+        socket.sethostname(name)
+    for s in cluster.servers:
+        s.popen = functools.partial(s.popen, preexec_fn=functools.partial(become, f"st{cluster.sites.index(s.site) + 1}"))
 
 
 def shows(browser, selector, words):
@@ -65,6 +80,78 @@ def charts(browser):
     shows(browser, "#latency-key .flush", " ms")
 
 
+def machines_and_space(cluster, browser):
+    for i, site in enumerate(cluster.sites, 1):
+        shows(browser, "#machines tr", f"st{i}{site}✓ up1 disk, access, ")
+        shows(browser, "#disks tr", f"core server {i}1st{i} in {site}✓ up")
+    expect(len(browser.texts("#machines tr")) == len(browser.texts("#disks tr")) == 4, "other rows than these")
+    shows(browser, "#space", " free of ")
+    free, total = (float(n) * {"MiB": 1 << 20, "GiB": 1 << 30}[unit]
+                   for n, unit in re.findall(r"([\d.]+) (.iB)", browser.texts("#space")[0]))
+    df = os.statvfs(cluster.mount(cluster.sites[0]))
+    expect(abs(total / (df.f_blocks * df.f_frsize) - 1) < 0.01 and 0 < free < total, f"{free} of {total}, but {df}")
+
+
+def scrubs(cluster, browser):
+    shows(browser, "#scrubs", "No disk has been scrubbed yet. The next one begins in ")
+    shows(browser, "#disks tr", "neverin ")
+    cluster.distcloud("policy", "set", "--scrub-every", "never")
+    shows(browser, "#scrubs", "None is scheduled.")
+    cluster.distcloud("policy", "set", "--scrub-every", "14d")
+    cluster.distcloud("scrub")
+    shows(browser, "#scrubs", "3 of 3 disks have been scrubbed")
+    wait_for("the next scrubs", lambda: browser.texts("#disks td").count("in 14 days") == 3)
+
+
+def schedules(cluster, browser):
+    """That of a directory with markup in its name has not run for two days. Then it has."""
+    def last_turn(seconds_ago):
+        os.setxattr(path, "user.distcloud.schedule.day", b"%d 7 %d 0 " % (os.stat(path).st_ino, time.time() - seconds_ago))
+    path = f"{cluster.mount(cluster.sites[0])}/{MARKUP}.d"
+    shows(browser, "#schedules", "There is no schedule.")
+    os.mkdir(path)
+    last_turn(2 * 86400)
+    shows(browser, "#schedules li", f"/{MARKUP_SHOWN}.d, every day: stopped")
+    expect(not browser.texts("img"), "a directory's name has become markup")
+    look(browser, "schedule")
+    last_turn(0)
+    shows(browser, "#schedules", "1 schedule, which is ok.")
+
+
+def trash(cluster, browser):
+    path = f"{cluster.mount(cluster.sites[0])}/{MARKUP}.old"
+    shows(browser, "#trash", "Off")
+    cluster.distcloud("policy", "set", "--trash", "7d")
+    shows(browser, "#trash", "Empty. Deleted files are kept for 7 days.")
+    with open(path, "wb") as f:
+        f.write(os.urandom(3 << 20))
+        os.fsync(f.fileno())
+    os.unlink(path)
+    shows(browser, "#trash", "1 entry with 3 MiB.")
+    metrics = request(host(cluster.of("hint")[1]), "/metrics")[1]
+    expect("\ndistcloud_schedules 1\n" in metrics and "\ndistcloud_trash_keep_seconds 604800\n" in metrics, "no metrics")
+
+
+def opens_an_incident(cluster, browser, file):
+    """It is one line until it is clicked, and stays open when the list changes."""
+    def visible():
+        return browser.value("document.getElementById('incidents').innerText")
+    shows(browser, "#incidents small", file)
+    browser.screen(*PHONE)
+    expect(browser.value("[...document.querySelectorAll('#incidents li')].every(e => e.offsetHeight < 45)"), "not a line each")
+    row = next(i for i, text in enumerate(browser.texts("#incidents small"), 1) if file in text)
+    before = visible().count(file)
+    browser.click(f"#incidents li:nth-child({row}) summary")
+    expect(visible().count(file) > before, "a click does not show its files")
+    look(browser, "incident")
+    opened = browser.texts("#incidents [open] p")
+    core = cluster.of("core")[2]
+    core.stop()
+    core.start()
+    shows(browser, "#incidents li", f"{core.id} on st3 in {core.site} restarted")
+    expect(browser.texts("#incidents [open] p") == opened, "it has closed")
+
+
 def history(hint):
     status, text = request(host(hint), "/history.json?span=hour")
     return [row for row in json.loads(text).get("rows", []) if row[2]] if status == 200 else []
@@ -84,11 +171,14 @@ def partition(cluster, browser, far):
         shows(browser, "#sentence", f"site {far.site} is down")
         shows(browser, "#sites .site.bad", f"{far.site}✕ no answer0 of 1 vote")
         shows(browser, "#margin", "No further vote may fail")
+        shows(browser, "#machines tr", f"st2{far.site}✕ no answer")
+        shows(browser, "#disks tr", f"st2 in {far.site}✕ no answer")
         shows(browser, "#incidents li", f"to now: {far.site} did not answer.")
         look(browser, "cut")
         browser.open(f"http://{host(far)}:{PORT}/")
         shows(browser, "#sentence", f"This site, {far.site}, is cut off")
         shows(browser, "#sites .site.bad", f"{far.site}✕ cut off1 of 1 vote")
+        shows(browser, "#space", "Not known without a leader.")
         look(browser, "alone")
     all_well(browser)
     shows(browser, "#incidents li", "Nothing was lost.")
@@ -133,6 +223,7 @@ def long_remedy(cluster, browser, hint):
 
 def test(cluster):
     serve_http(cluster)
+    name_machines(cluster)
     cluster.start()
     near, far = cluster.of("hint")[0], cluster.of("hint")[1]
     images = [("hiroshima", "web.qcow2"), ("kanazawa", "mail.qcow2" if SCREENSHOTS else MARKUP), ("nara", "db.raw")]
@@ -150,9 +241,10 @@ def test(cluster):
         cluster.distcloud("project", "create", "geology-and-climate", "--quota", "2G", "--files", "1000000")
         shows(browser, "#projects td", "0 B of 2")
         charts(browser)
-        warning(cluster, browser)
+        for part in (machines_and_space, scrubs, schedules, trash, warning):
+            part(cluster, browser)
         partition(cluster, browser, far)
-        shows(browser, "#incidents small", shown)
+        opens_an_incident(cluster, browser, shown)
         expect(shown in cluster.distcloud("incidents"), "distcloud incidents does not name the file")
         expect(not browser.texts("img"), "a file's name has become markup")
         expect(all(writer.stop() for writer in writers), "a writer has failed")
