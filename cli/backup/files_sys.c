@@ -2,6 +2,8 @@
 #include "cli/backup/private.h"
 #include "cli/trash/discard.h"
 
+#include "cli/trash/discard.h"
+
 #include <openssl/evp.h>
 #include <stdlib.h>
 

@@ -119,14 +119,31 @@ bool record_put(const json_t *job, const char *state, unsigned guests, const cha
 	            rc == -ENODEV ? "the datastore is not mounted" : err_text(rc));
 }
 
+static int remove_from(int fd, const char *name, json_t **was)
+{
+	char value[BACKUP_JOB_BYTES];
+	const ssize_t len = fgetxattr(fd, name, value, sizeof(value));
+
+	if (fremovexattr(fd, name) < 0 || fsync(fd) < 0)
+		return -errno;
+	*was = len > 0 ? json_loadb(value, (size_t)len, 0, NULL) : NULL;
+	return 0;
+}
+
+/* The mount of a project's member begins one directory further down. */
 int record_remove(const char *dir, const char *machine, json_t **was)
 {
-	char name[RECORD_NAME_BYTES], value[BACKUP_JOB_BYTES];
-	const int fd = record_place(dir, machine, name);
-	const ssize_t len = fd < 0 ? -1 : fgetxattr(fd, name, value, sizeof(value));
-	const int rc = fd < 0 ? fd : fremovexattr(fd, name) < 0 || fsync(fd) < 0 ? -errno : 0;
+	char name[RECORD_NAME_BYTES], *source = ctl_datastore_path(dir);
+	const int top = record_place(dir, machine, name);
+	int rc, project = -1;
 
-	*was = len > 0 ? json_loadb(value, (size_t)len, 0, NULL) : NULL;
-	shut(fd);
+	*was = NULL;
+	rc = top < 0 ? top : remove_from(top, name, was);
+	source[1 + strcspn(source + 1, "/")] = '\0';
+	if (rc == -ENODATA && (project = dir_open(top, source + 1)) >= 0)
+		rc = remove_from(project, name, was);
+	mem_free(source);
+	shut(project);
+	shut(top);
 	return rc;
 }

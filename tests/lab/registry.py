@@ -430,7 +430,7 @@ TESTS = [
             full("backups_faults", 30, words="damage places lacks", megabytes=400),
             full("backups_kills", 30, words="kills", needs="strace", megabytes=300),
             full("backups_partition", 25, words="partition", needs="nft", megabytes=300),
-            full("backups_jobs", 30, words="jobs losses", needs="faketime promtool", megabytes=400),
+            full("backups_jobs", 30, words="jobs member losses", needs="faketime promtool", megabytes=400),
             needs="qemu-img"),
     *script("snapshots/backup_nights.py",
             full("backup_nights", 45, megabytes=700),

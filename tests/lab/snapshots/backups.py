@@ -9,6 +9,7 @@ PART:  daily      all guests, their changes, retention, a deleted guest, owners 
        kills      a run that deletes a chain is killed before each of its steps
        lacks      Proxmox VE's configuration, and what a backup does not have
        jobs       schedules, and their warnings and alerts
+       member     the job of a project's member. The second site stays one
        partition  a guest whose host is cut off gets no backup, and keeps its disk
        losses     an accepted loss and a restored catalog begin new chains. It has to be the last
 """
@@ -28,6 +29,7 @@ from lab.faults.restoring import bring_back, start_core
 from lab.monitoring.alerting import firing
 from lab.monitoring.watching import Writer, cut_off, serve_http
 from lab.operations.draining import state
+from lab.operations.tenants import becomes_member
 from lab.snapshots.backing_up import INDEX, backup, content, files_in, held, killed, new_target, restores, runs
 from lab.snapshots.images import MIB, PAGE, Image, command, read, same, snapshot
 from cluster import Cluster, Failure, main_guard, run, wait_for
@@ -460,6 +462,18 @@ def jobs(cluster):
     expect("the job goes", "guest_backups" not in warns(cluster) and not os.path.exists(f"{cluster.root}/backups.json"))
 
 
+def member(cluster):
+    cluster.distcloud("project", "create", "geo")
+    disk, target, host = Image(cluster, "/geo/g/disk", MIB), new_target(cluster, "member"), socket.gethostname().split(".")[0]
+    backup(cluster, "schedule", becomes_member(cluster, cluster.sites[1]), "--each", "--to", target, "--keep", 2, well=1)
+    restores(cluster, target, "g", backup(cluster, "run")[0]["run"], content(disk))
+    backup(cluster, "run", ahead="-37h")
+    expect("administrators see its job", "backup of /geo by" in str(warns(cluster, "guest-backup-stopped")["warnings"]))
+    os.unlink(f"{cluster.root}/backups.json")
+    backup(cluster, "unschedule", on_mount(cluster, "/geo"), "--machine", host)
+    expect("and can end it", "guest_backups" not in warns(cluster) and not held(os.path.dirname(disk.at())))
+
+
 # --- partition ---
 
 def partition(cluster):
@@ -540,7 +554,7 @@ def losses(cluster):
     begins(None)
 
 
-PARTS = {part.__name__: part for part in (daily, damage, places, kills, lacks, jobs, partition, losses)}
+PARTS = {part.__name__: part for part in (daily, damage, places, kills, lacks, jobs, member, partition, losses)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
