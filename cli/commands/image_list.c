@@ -18,6 +18,11 @@ static bool is_set(const json_t *o, const char *key)
 	return json_is_true(json_object_get(o, key));
 }
 
+static const char *path_of(const json_t *row)
+{
+	return ctl_text(row, json_object_get(row, "path") ? "path" : "former_path");
+}
+
 /* --- asking --- */
 
 static json_t *ask_all(struct ctl *c, const char *given, uint64_t *too_long)
@@ -143,7 +148,7 @@ static int by_path(const void *one, const void *other)
 	const json_t *a = *(json_t *const *)one, *b = *(json_t *const *)other;
 	int order = ctl_is(b, "state", "named") - ctl_is(a, "state", "named");
 
-	order = order ? order : strverscmp(ctl_text(a, "path"), ctl_text(b, "path"));
+	order = order ? order : strverscmp(path_of(a), path_of(b));
 	return order ? order : compare(ctl_number(a, "ino"), ctl_number(b, "ino"));
 }
 
@@ -227,11 +232,13 @@ static const char *cell_machine(const json_t *row, const char *key)
 	return cell_printf("%s%s", name, is_set(writer, "up") ? "" : " (down)");
 }
 
-static const char *cell_image(const json_t *row, const char *key)
+static const char *cell_image(const json_t *row, const char *key UNUSED)
 {
-	const char *name = ctl_text(row, key), *user = ctl_text(row, "needed_by");
+	const char *name = path_of(row), *user = ctl_text(row, "needed_by");
 
 	name = *name ? name : cell_printf("inode %" PRIu64, ctl_number(row, "ino"));
+	if (ctl_is(row, "state", "trash"))
+		return cell_printf("%s (in the trash)", name);
 	if (ctl_is(row, "state", "open"))
 		return cell_printf("%s (deleted, but open)", name);
 	if (ctl_is(row, "state", "deleted"))
@@ -323,7 +330,7 @@ static const char help[] =
 	"usage: distcloud image list [--machine NAME] [--site NAME] [--sort path|space] [DIR]\n\n"
 	"Lists the files in and below DIR, or all, but for snapshots: the size, the space of the file itself\n"
 	"and what its snapshots hold, its durability and schedules, the machine that wrote it last, whether\n"
-	"that still holds it, and a clone's origin. Deleted files that still take space are listed too.\n"
+	"that still holds it, and a clone's origin. The trash and deleted templates have rows too.\n"
 	"--machine and --site choose by the last writer, also if that is dead.\n\n"
 	"It asks only the catalog, so it disturbs no guest. That has the figures of a file in use as of its\n"
 	"last close or snapshot. DIR as the PATH of file show.\n";

@@ -65,7 +65,7 @@ bool catalog_nameless_next(struct catalog *c, uint64_t after, uint64_t *ino)
 	bool found = false;
 	uint64_t next;
 
-	for (const char *index = "op"; *index; index++)
+	for (const char *index = "Iop"; *index; index++)
 		if (db_next(c, *index, after, &next) && (!found || next < *ino)) {
 			*ino = next;
 			found = true;

@@ -26,7 +26,7 @@ void tree_begin(struct catalog *c, struct tree_walk *w, uint64_t dir, const char
 /* With TREE_FILE, *ino is a regular file, and *name its name in w->path. */
 enum tree_step tree_next(struct catalog *c, struct tree_walk *w, uint64_t *ino, const char **name);
 
-/* The next inode that may be without a name: an orphan, or the origin of snapshots or clones. */
+/* The next inode that may be without a name: a deleted one, an orphan, or an origin of snapshots or clones. */
 bool catalog_nameless_next(struct catalog *c, uint64_t after, uint64_t *ino);
 
 struct catalog_history {

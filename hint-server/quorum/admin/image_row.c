@@ -4,6 +4,7 @@
 #include "hint-server/catalog/inventory.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/catalog/schedules.h"
+#include "hint-server/catalog/trash.h"
 #include "hint-server/quorum/admin/private.h"
 
 #define ENTRIES_LOOKED_AT 10000u /* for the path of another file; some milliseconds */
@@ -11,11 +12,12 @@
 
 /* --- relatives --- */
 
+/* Of a file that is deleted, but open or in the trash, it is the former one. */
 static bool put_path(struct hint *h, json_t *o, const char *key, uint64_t ino, unsigned *entries)
 {
 	char path[TREE_PATH_BYTES];
 
-	return catalog_path_of(h->catalog, ino, path, sizeof(path), entries) == 0 &&
+	return catalog_deleted_path(h->catalog, ino, path, sizeof(path), entries) == 0 &&
 	       json_object_set_new(o, key, admin_path(path)) == 0;
 }
 
@@ -40,6 +42,13 @@ static void add_needed_by(struct hint *h, json_t *row, uint64_t ino)
 	for (unsigned n = 0; n < USERS_LOOKED_AT && catalog_user_next(h->catalog, ino, user, &user); n++)
 		if (put_path(h, row, "needed_by", user, &entries))
 			return;
+}
+
+static void add_former_path(struct hint *h, json_t *row, uint64_t ino)
+{
+	unsigned entries = ENTRIES_LOOKED_AT;
+
+	(void)put_path(h, row, "former_path", ino, &entries);
 }
 
 /* --- how it is protected --- */
@@ -141,10 +150,11 @@ json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct im
 		(void)json_object_set_new(row, "path", admin_path(name->path));
 		catalog_schedules_of(h->catalog, name->dir, name->file, add_schedule, &schedules);
 	} else {
+		add_former_path(h, row, i->fields.ino);
 		add_needed_by(h, row, i->fields.ino);
 	}
 	admin_put(row, "ino", i->fields.ino);
-	admin_put_text(row, "state", name ? "named" : history.kept ? "deleted" : "open");
+	admin_put_text(row, "state", name ? "named" : i->kept ? "trash" : history.kept ? "deleted" : "open");
 	admin_put(row, "size", i->fields.size);
 	admin_put(row, "own_bytes", i->fields.pages * PAGE_BYTES);
 	admin_put(row, "snapshots", history.snapshots);

@@ -43,6 +43,7 @@ static void add(struct page *p, const struct catalog_inode *i, const struct imag
 	json_t *row = image_row(p->h, i, name);
 
 	p->path_bytes += json_string_length(json_object_get(row, "path")) +
+	                 json_string_length(json_object_get(row, "former_path")) +
 	                 json_string_length(json_object_get(row, "needed_by")) +
 	                 json_string_length(json_object_get(json_object_get(row, "origin"), "path"));
 	(void)json_array_append_new(p->rows, row);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""`image list` agrees with what was written, snapshotted, cloned and deleted, over many pages, and knows the images of a
-dead host. `machine list` and `disk list` name it. `why` names a snapshot, and a clone that is too deep is flattened.
+"""`image list` agrees with what was written, snapshotted, cloned, deleted and restored, over many pages, and knows the images
+of a dead host. `machine list` and `disk list` name it. `why` names a snapshot, and a clone that is too deep is flattened.
 
 usage: inventory.py BINDIR DIRECTORY
 """
@@ -129,6 +129,28 @@ def flatten(cluster, disk, deepest):
         expect(("it is a snapshot" in said) == is_snapshot, f"why says:\n{said}")
 
 
+def trash(cluster):
+    """A template and a whole guest go there. The guest comes back."""
+    mount = cluster.mount(cluster.sites[0])
+    template = Image(cluster, "/bin/template", MIB)
+    disk = template.clone(None, "/bin/guest/disk")
+    disk.write(0, 2 * PAGE)
+    disk.take("a")
+    disk.write(0, PAGE)
+    disk.take("b")
+    inos = [os.stat(image.at()).st_ino for image in (template, disk)]
+    cluster.distcloud("policy", "set", "--trash", "1h")
+    run(["rm", "-r", template.at(), f"{mount}/bin/guest"])
+    becomes(cluster, ["/bin"], lambda row: (row["state"], row["former_path"], row["own_bytes"], row["snapshot_bytes"]),
+            {inos[0]: ("trash", template.path, MIB, 0), inos[1]: ("trash", disk.path, 2 * PAGE, PAGE)})
+    said = cluster.distcloud("image", "list", "/bin")
+    expect(re.search(r"/bin/template \(deleted\) +/bin/guest/disk \(in the trash\)", said), f"the table is\n{said}")
+    cluster.distcloud("trash", "restore", "/bin/guest")
+    cluster.distcloud("trash", "purge", "--yes", template.path)
+    becomes(cluster, ["/bin"], lambda row: (row["state"], row["snapshots"]), {disk.path: ("named", 2), inos[0]: ("deleted", 0)})
+    cluster.distcloud("policy", "set", "--trash", "off")
+
+
 def dead_host(cluster):
     """A snapshot has taken the lease of one image, and another one is deleted."""
     site = cluster.sites[2]
@@ -178,6 +200,7 @@ def test(cluster):
     disk, clone = figures(cluster)
     pages(cluster)
     flatten(cluster, disk, clone)
+    trash(cluster)
     dead_host(cluster)
 
 
