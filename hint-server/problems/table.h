@@ -236,7 +236,8 @@
 	/* --- data --- */ \
 	X(SCRUB_OVERDUE, "scrub-overdue", WARNING, NOTHING, \
 	  "{server}{more} has had no complete scrub for {detail}", \
-	  "run distcloud scrub, and let it end") \
+	  "run distcloud scrub, and let it end; if distcloud scrub status shows one already, look for " \
+	  "other load on that disk") \
 	X(SCRUB_STALLED, "scrub-stalled", WARNING, NOTHING, \
 	  "the scrub of {server}{more} has not advanced for {detail}", \
 	  "see in its log whether it keeps restarting or lacks memory, and check its disk") \

@@ -242,7 +242,8 @@ void replica_scrub_report(const struct replica *r, struct report_scrub *out)
 		.still_ms = still / NSEC_MSEC,
 		.scheduled = next != NSEC_NEVER,
 		.next_ms = next != NSEC_NEVER && next > now ? (next - now) / NSEC_MSEC : 0,
-		.overdue = next != NSEC_NEVER && unverified > p->every + p->every / 2,
+		.overdue = next != NSEC_NEVER ? unverified > p->every + p->every / 2
+	                                      : p->on && p->every && unverified / 3 > p->every,
 		.stalled = still > (p->every ? MIN(p->every, STILL_MAX) : STILL_MAX),
 		.unsaved = p->unsaved,
 	};
