@@ -97,6 +97,7 @@ enum hint_bug {
 	HINT_BUG_REBUILD_STAYS_OUT,   /* B15: a disk that returns is not used again */
 	HINT_BUG_REBUILD_UNDOES_ORDER, /* B15: the leader undoes an operator's drain */
 	HINT_BUG_REBUILD_HELD,        /* B15: files that the dead machine held wait for ever */
+	HINT_BUG_REBUILD_FENCES,      /* B15: ... or are taken from any absent host */
 	HINT_BUG_REBUILD_UNNAMED,     /* B15: the status forgets a disk that is rebuilt */
 	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
 };

@@ -44,6 +44,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_BLANKS_AWAITED), BY_SCENARIO("a3-flush-blank")},
         {"rebuild-empty", "B15: a dead disk counts as empty",
          BUGS(HINT_BUG_REBUILD_EMPTY), BY_SCENARIO("year")},
+        {"rebuild-fences", "B15: it ends the session of a writer that is partitioned elsewhere",
+         BUGS(HINT_BUG_REBUILD_FENCES), BY_SCENARIO("rebuild-bystander")},
         {"rebuild-unknown", "B15: a disk of unknown usage counts as empty",
          BUGS(HINT_BUG_REBUILD_UNKNOWN), BY_SCENARIO("rebuild-upgrade")},
         {"rebuild-dark-site", "B15: the time runs while the whole site is off",

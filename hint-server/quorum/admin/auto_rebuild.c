@@ -118,8 +118,29 @@ static void update_record(struct hint *h, const struct catalog_server *s, struct
 	d->rests_until = hint_now(h) + REPEAT_AFTER;
 }
 
+/* If its machine is not known, any of its site may be it. */
+static bool died_with_a_disk(struct hint *h, server_id_t access)
+{
+	struct catalog_server holder, s = {0};
+	char machine[HOST_BYTES];
+	bool found = false;
+
+	if (!catalog_server(h->catalog, access, &holder))
+		return false;
+	hint_machine_of(h, access, machine);
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		if (s.kind != SERVER_CORE || s.site != holder.site)
+			continue;
+		if (machine[0] && strcmp(machine, s.machine) == 0 && disk_works(h, s.id))
+			return false;
+		found |= s.flags & CATALOG_SERVER_GIVEN_UP && !(s.flags & CATALOG_SERVER_REBUILT) &&
+		         (!machine[0] || !s.machine[0] || strcmp(machine, s.machine) == 0);
+	}
+	return found;
+}
+
 /* The machine's access server has died too. What it held moves only after a recovery, and its session lasts
- * until somebody needs one of these files. */
+ * until somebody needs one of these files. Other hosts may only be partitioned, and keep theirs (trap A9). */
 static void free_held_files(struct hint *h)
 {
 	const struct moves *m = &h->leader->jobs.moves;
@@ -128,7 +149,7 @@ static void free_held_files(struct hint *h)
 	for (unsigned k = 0; k < m->n; k++) {
 		struct sess *s = catalog_inode(h->catalog, m->list[k].ino, &i) ? sess_find(h, i.holder) : NULL;
 
-		if (!s || s->ending || !reclaim_grace_over(h, s->id))
+		if (!s || s->ending || !reclaim_grace_over(h, s->id) || !died_with_a_disk(h, s->server))
 			continue;
 		reclaim_grace_spent(h, s->id);
 		sess_end(h, s);

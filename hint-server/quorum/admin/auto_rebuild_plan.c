@@ -286,6 +286,8 @@ static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *
 		return OBSTACLE_OTHER_RUNS;
 	if ((found = judge_space(h, p)) != OBSTACLE_NONE)
 		return found;
+	if (catalog_can_drain(h->catalog, p->first->id, DRAIN_SAFE) != STATUS_OK)
+		return OBSTACLE_SAFETY;
 	if (drill_runs(h))
 		return OBSTACLE_DRILL;
 	return catalog_rebuild_pause_ms(h->catalog) ? OBSTACLE_PAUSE : OBSTACLE_NONE;

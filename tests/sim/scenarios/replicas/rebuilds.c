@@ -101,6 +101,26 @@ void scenario_rebuild_orders(struct cluster *c)
 	stage_end(c);
 }
 
+void scenario_rebuild_bystander(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 1);
+	const server_id_t id = stage_replica(c, 1, 0, 2);
+	const struct sess *s;
+	struct unattended u;
+
+	unattended_begin(&u, c);
+	stage_cut_hints(c, a->n->id, true);
+	stage_crash(c, id, true);
+	unattended_await(&u, id, CATALOG_SERVER_GIVEN_UP, CATALOG_SERVER_GIVEN_UP, "a rebuild begins");
+	unattended_pass(&u, AFTER);
+	s = sessions_of_server(unattended_leader(&u)->hint, a->n->id);
+	must(c, s && !s->ending, "a partitioned writer of another site keeps its session");
+	stage_cut_hints(c, a->n->id, false);
+	unattended_rebuilds(&u, id);
+	must(c, stage_write(a, 1, 0, 1, true) == 0, "it writes on");
+	stage_end(c);
+}
+
 /* --- upgrades and restores --- */
 
 void shape_rebuild_upgrade(struct shape *s)
