@@ -38,6 +38,15 @@ void notify_take_settings(json_t *state, const json_t *cluster)
 	notify_put(state, "after_s", notify_number(cluster, "after_s"));
 }
 
+/* A joined machine's configuration says "no", unless a disk has corrected that in time. */
+bool notify_take_vote(json_t *state, const json_t *cluster, server_id_t id, bool configured)
+{
+	if (cluster)
+		(void)json_object_set_new(state, "vote",
+		                          json_boolean(ctl_entry(json_object_get(cluster, "voters"), id)));
+	return json_object_get(state, "vote") ? notify_flag(state, "vote") : configured;
+}
+
 static void follow_ways(json_t *state, const struct look *look)
 {
 	json_t *wanted = look->programs ? json_copy((json_t *)look->programs) : json_object();

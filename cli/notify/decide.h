@@ -3,6 +3,7 @@
  * All that it remembers is one JSON object, which begins empty:
  *
  *   "mail", "after_s"   the cluster's settings, as they were heard last
+ *   "vote"              whether this machine had one then
  *   "test", "drill"     the ids of the last ones that it has seen
  *   "looked"            the clock at the last look
  *   "problems"          {key: see watch.c}
@@ -32,6 +33,8 @@ struct look {
 
 /* --- decide.c --- */
 void notify_take_settings(json_t *state, const json_t *cluster);
+/* Whether hint server `id` has a vote. Without `cluster`: as it was heard last, else `configured`. */
+bool notify_take_vote(json_t *state, const json_t *cluster, server_id_t id, bool configured);
 /* Returns a new array with the names of the ways that have a message to send now: their way_events(). */
 json_t *notify_decide(json_t *state, const struct look *look);
 int64_t notify_minute(const json_t *state); /* the unit of all delays: a fifth of "after_s" */
@@ -50,7 +53,7 @@ void way_post(json_t *way, const json_t *events, int64_t now);
 void way_follow(json_t *way, const json_t *problems, const json_t *told, int64_t now);
 bool way_is_due(const json_t *way, int64_t now, int64_t minute, unsigned voters_before);
 json_t *way_events(const json_t *way); /* {key: event}, which stays the way's */
-json_t *way_marks(const json_t *way);  /* a new array, for "told" once these events are mailed */
+json_t *way_marks(const json_t *way); /* a new array, for "told" once these events are mailed */
 void way_done(json_t *way, int64_t now, int64_t minute, const char *failure); /* NULL: they are delivered */
 
 static inline int64_t notify_number(const json_t *o, const char *key)

@@ -46,10 +46,8 @@ static const json_t *own_entry(const struct run *r)
 	return ctl_entry(json_object_get(r->cluster, "voters"), r->id);
 }
 
-static bool has_vote(const struct run *r)
+static bool has_vote_in_config(const struct run *r)
 {
-	if (r->cluster)
-		return own_entry(r) != NULL;
 	for (unsigned i = 0; i < r->c->config->hints; i++)
 		if (r->c->config->hint[i].id == r->id)
 			return r->c->config->hint[i].vote;
@@ -237,12 +235,12 @@ static size_t take_turn(struct run *r)
 	const bool led = ask_cluster(r);
 	bool saved;
 
-	r->votes = has_vote(r);
+	r->votes = notify_take_vote(state, r->cluster, r->id, has_vote_in_config(r));
 	r->programs = deliver_find_programs(r->programs_dir);
 	notify_take_settings(state, r->cluster);
 	if (r->votes && json_array_size(json_object_get(state, "mail")) + json_object_size(r->programs) > 0)
 		look_and_deliver(r, led);
-	else
+	else if (r->cluster)
 		json_object_clear(state);
 	saved = memory_save(&r->memory);
 	r->failed |= !saved;

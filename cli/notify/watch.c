@@ -5,11 +5,15 @@
  *   "present", "absent"  how long it has been there in all, and how long it is gone now
  *   "since", "seen"    when it was seen first, and last
  *   "returns"          how often it has come back while it was open
+ *   "more", "most"     how many others its text stands for, and the most that it was told with
+ *   "grown"            since when "more" is above "most"
  *   "ends"             how often its end was told, without a quiet day in between */
 #include "cli/notify/decide.h"
 
 #include "common/base/mem.h"
 #include "common/base/text.h"
+
+#include <stdlib.h>
 
 #define NO_LEADER "no-leader"
 #define NEVER (-1)
@@ -65,6 +69,18 @@ static json_t *escaped(const char *text)
 	return string;
 }
 
+/* The status names the first of its kind, and counts the others only in words: " and 2 more". */
+static int64_t count_more(const char *text)
+{
+	for (char *end; (text = strstr(text, " and ")); text++) {
+		const long n = strtol(text + strlen(" and "), &end, 10);
+
+		if (n > 0 && strncmp(end, " more", strlen(" more")) == 0)
+			return n;
+	}
+	return 0;
+}
+
 /* A server is known by its id, since its description changes with what the leader knows of it. */
 static void add_found(json_t *found, const struct status_problem *p, const char *code)
 {
@@ -74,6 +90,7 @@ static void add_found(json_t *found, const struct status_problem *p, const char 
 	char *key = p->server ? mem_printf("%s #%" PRIu32, ctl_text(o, "code"), p->server)
 	                      : mem_printf("%s %s", ctl_text(o, "code"), ctl_text(o, "culprit"));
 
+	notify_put(o, "more", count_more(p->text));
 	if (delay_minutes(o) != NEVER && !json_object_get(found, key))
 		(void)json_object_set(found, key, o);
 	json_decref(o);
@@ -171,12 +188,46 @@ static bool has_successor(json_t *problems, const json_t *problem)
 	return false;
 }
 
+/* It may be among the "2 more" of another. */
+static bool may_be_hidden(json_t *found, const json_t *problem)
+{
+	const char *key;
+	json_t *other;
+
+	json_object_foreach(found, key, other)
+		if (ctl_is(other, "code", ctl_text(problem, "code")) && notify_number(other, "more") > 0)
+			return true;
+	return false;
+}
+
+/* One that fails for good must not hide that others have joined it. */
+static void judge_growth(json_t *problem, const char *key, int64_t now, int64_t minute, json_t *events)
+{
+	json_t *event;
+
+	if (!notify_flag(problem, "open") || !notify_flag(problem, "there") ||
+	    notify_number(problem, "more") <= notify_number(problem, "most")) {
+		(void)json_object_del(problem, "grown");
+		return;
+	}
+	if (!json_object_get(problem, "grown"))
+		notify_put(problem, "grown", now);
+	if (now - notify_number(problem, "grown") < delay_minutes(problem) * minute)
+		return;
+	event = watch_event(problem, "began");
+	notify_put(event, "after", notify_number(problem, "grown"));
+	(void)json_object_set_new(events, key, event);
+	notify_put(problem, "most", notify_number(problem, "more"));
+	(void)json_object_del(problem, "grown");
+}
+
 static void judge_begin(json_t *problem, const char *key, int64_t minute, json_t *events)
 {
 	if (notify_flag(problem, "open") || !notify_flag(problem, "there") ||
 	    notify_number(problem, "present") < delay_minutes(problem) * minute)
 		return;
 	(void)json_object_set_new(problem, "open", json_true());
+	notify_put(problem, "most", notify_number(problem, "more"));
 	(void)json_object_set_new(events, key, watch_event(problem, "began"));
 }
 
@@ -211,8 +262,10 @@ void watch_problems(json_t *problems, const struct look *look, int64_t elapsed, 
 	json_object_foreach(problems, key, problem) {
 		if (json_object_get(found, key))
 			note_there(problem, look, elapsed);
-		else if (look->status)
+		else if (look->status && !(notify_flag(problem, "open") && may_be_hidden(found, problem)))
 			note_gone(problem, look, elapsed);
+		if (look->status)
+			judge_growth(problem, key, look->now, minute, events);
 		judge_begin(problem, key, minute, events);
 	}
 	json_object_foreach_safe(problems, next, key, problem) judge_end(problems, key, minute, events);

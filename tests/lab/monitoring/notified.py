@@ -50,6 +50,7 @@ open("/run/deaf", "w").close()
 signal.pause()
 """
 PROGRAMS = "/etc/distcloud/notify.d"
+PATIENT = "60s"     # where there is a leader, a slow answer must not count as none
 NO, USAGE = (1,), (64,)
 
 
@@ -62,8 +63,8 @@ def begin(cities):
     return reader, hosts
 
 
-def look(hosts):
-    return [host.json("--timeout 3s notify run") for host in hosts]
+def look(hosts, timeout="3s"):
+    return [host.json(f"--timeout {timeout} notify run") for host in hosts]
 
 
 def mails(host, words):
@@ -73,12 +74,19 @@ def mails(host, words):
     return [mail for mail in found if f"\n{words}" in f"\n{mail.get_content()}"]
 
 
-def until_mailed(hosts, by, words):
-    return wait_for(f"{by.name} to mail '{words}'", lambda: look(hosts) and mails(by, words), 120, 0.1)[0]
+def until_mailed(hosts, by, words, timeout="3s"):
+    return wait_for(f"{by.name} to mail '{words}'", lambda: look(hosts, timeout) and mails(by, words), 120, 0.1)[0]
 
 
-def nothing_waits(hosts):
-    wait_for("all queues to be empty", lambda: all(said.get("waiting") == 0 for said in look(hosts)), 200, 0.1)
+def until_settled(hosts, text, is_open):
+    """Each has judged that problem, and has no mail about it left. Others, which a busy machine causes, may wait for
+    minutes until it is a voter's turn."""
+    def settled(host):
+        state = json.loads(host.run("cat /run/distcloud-notify/*.json"))
+        return (any(p["text"] == text and p.get("open") for p in state["problems"].values()) == is_open and
+                all(e["text"] != text for e in state["ways"]["/mail"]["events"].values()))
+    for host in hosts:
+        wait_for(f"{host.name} to be done with '{text}'", lambda: look([host], PATIENT) and settled(host), 120, 0.1)
 
 
 def events(host):
@@ -99,23 +107,27 @@ def daily(cities):
     first, second, third = hosts
     down = "core server 31 on st3 is down"
     keep_input(second)
-    third.run("distcloud notify set --after 2s ops@example.org root")
-    look(hosts)
+    third.run("distcloud notify set --after 1s ops@example.org root")
+    look(hosts, PATIENT)
     third.stop("core", "KILL")
-    mail = until_mailed(hosts, first, f"error: {down}")
+    # A voter that sees a problem only after the first one's mail takes it for a new one.
+    for host in (third, second):
+        wait_for(f"{host.name} to see it", lambda: look([host], PATIENT) and
+                 down in host.run("cat /run/distcloud-notify/*.json"), 120, 0.1)
+    mail = until_mailed(hosts, first, f"error: {down}", PATIENT)
     expect(mail["To"] == "ops@example.org, root" and "distcloud disk replace 31" in mail.get_content(), str(mail))
     first.says("cat /run/arguments", "-i -- ops@example.org root")
-    nothing_waits(hosts)
+    until_settled(hosts, down, is_open=True)
 
     first.run("touch /run/no-mail")
     first.says("distcloud notify test", "not sent by mail: sendmail has ended with 75: the relay is away", well=NO)
     third.soon_says("distcloud status", "machine of hint server 18 on st1 cannot send notifications: sendmail has ended", well=NO)
     third.run(START.format("core"))
-    until_mailed(hosts, second, f"ended: {down}")
+    until_mailed(hosts, second, f"ended: {down}", PATIENT)
     first.run("rm /run/no-mail")
-    until_mailed(hosts, first, "test: ")
-    wait_for("the warning to end", lambda: look(hosts) and not warned(third), 60, 0.1)
-    nothing_waits(hosts)
+    until_mailed([first], first, "test: ", PATIENT)
+    wait_for("the warning to end", lambda: look([first], PATIENT) and not warned(third), 60, 0.1)
+    until_settled(hosts, down, is_open=False)
     counts = [[len(mails(host, words)) for host in hosts] for words in (f"error: {down}", f"ended: {down}", "test: ")]
     expect(counts == [[1, 0, 0], [0, 1, 0], [1, 1, 1]], f"the machines have mailed {counts}")
     told = [event["event"] for event in events(second) if event["text"] == down]

@@ -213,6 +213,48 @@ Test(notify, a_voter_that_is_cut_off_remembers_the_addresses_and_ends_nothing)
 	cr_assert_str_eq(w.sent, "5:1 began core-down;11:3 began no-leader;75:3 ended no-leader;");
 }
 
+Test(notify, without_a_leader_the_vote_that_was_heard_last_counts)
+{
+	json_t *state = w.voter[0].state, *cluster = leaders_answer();
+
+	cr_assert(notify_take_vote(state, NULL, 1, true));
+	cr_assert_not(notify_take_vote(state, NULL, 1, false));
+	cr_assert(notify_take_vote(state, cluster, 1, false));
+	cr_assert(notify_take_vote(state, NULL, 1, false));
+	json_array_remove(json_object_get(cluster, "voters"), 0);
+	cr_assert_not(notify_take_vote(state, cluster, 1, true));
+	cr_assert_not(notify_take_vote(state, NULL, 1, true));
+	json_decref(cluster);
+}
+
+Test(notify, a_second_failure_behind_the_first_is_told_once)
+{
+	HAVE(SCHEDULE_FAILED, .name = "/a and b", .detail = "no");
+	pass(60);
+	for (unsigned i = 0; i < 3; i++) {
+		w.problem[0].more = 1;
+		pass(30);
+		w.problem[0].more = 0;
+		pass(30);
+	}
+	cr_assert_str_eq(w.sent, "15:1 began schedule-failed;75:1 began schedule-failed;");
+	cr_assert(strstr(ctl_text(w.last, "subject"), "/a and b and 1 more has failed"));
+}
+
+Test(notify, a_problem_that_another_one_hides_has_not_ended)
+{
+	HAVE(SCRUB_OVERDUE, .server = 21, .detail = "long");
+	pass(60);
+	w.problem[0].server = 11;
+	w.problem[0].more = 1;
+	pass(60);
+	cr_assert_str_eq(w.sent, "15:1 began scrub-overdue;75:1 began scrub-overdue;");
+	w.problem[0].more = 0;
+	pass(60);
+	cr_assert(strstr(w.sent, ";125:1 ended scrub-overdue;"), "%s", w.sent);
+	cr_assert(w.mails == 3 && strstr(ctl_text(w.last, "subject"), "server 21"));
+}
+
 Test(notify, an_end_waits_for_what_follows_from_it)
 {
 	HAVE(CORE_DOWN, .server = 21);
