@@ -85,8 +85,8 @@ static bool is_root(const struct place *p)
 static bool may_be_for_each(const struct place *p, const struct schedule *s)
 {
 	if (p->file)
-		return fail("%s is no directory; give --each the one that has the guests' directories",
-		            shown(p->given, NULL));
+		return fail("%s %s; give --each the directory that has the guests' directories",
+		            shown(p->given, NULL), p->is_missing ? "does not exist" : "is no directory");
 	return s->of_cluster || fail("only root may set a schedule with --each; give each guest its own");
 }
 
@@ -254,6 +254,20 @@ static enum ctl_exit schedule(struct ctl *c, const struct place *p)
 	return timed ? CTL_OK : CTL_DEGRADED;
 }
 
+/* Who has ended or missed a guest's own schedule must not think that it has none. */
+static void name_inherited(const struct place *p)
+{
+	json_t *list = schedules_json(p), *one;
+	size_t i;
+
+	json_array_foreach(list, i, one)
+		if (json_is_true(json_object_get(one, "each")) && !ctl_is(one, "path", p->dir))
+			fprintf(stderr, "notice: the schedule for each guest in %s covers it every %s; give "
+			        "that path to run or end it\n", shown(ctl_text(one, "path"), NULL),
+			        ctl_text(one, "every"));
+	json_decref(list);
+}
+
 static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 {
 	const enum schedule_period only = period_given(c);
@@ -277,6 +291,8 @@ static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 	else if (good)
 		printf("%s %s\n", shown(p->given, NULL), json_array_size(ended) == 0 ? "had no such schedule"
 		       : "no longer has that schedule; its snapshots stay until you delete them");
+	if (good && !c->json && fflush(stdout) == 0)
+		name_inherited(p);
 	json_decref(ended);
 	mem_free(all.at);
 	return good ? CTL_OK : CTL_FAILED;
@@ -292,8 +308,9 @@ static enum ctl_exit run_due(struct ctl *c, const struct place *p)
 		if (schedule_is_for(p, &all.at[i]) && !run_one(p, &all.at[i], turns))
 			code = CTL_FAILED;
 	if (code == CTL_OK && json_array_size(turns) == 0) {
-		fail("%s has no schedule; distcloud snapshot unschedule ends this machine's timer for it",
-		     shown(p->given, NULL));
+		fail("%s has no schedule of its own; distcloud snapshot unschedule ends this machine's timer "
+		     "for it", shown(p->given, NULL));
+		name_inherited(p);
 		code = CTL_DEGRADED;
 	}
 	mem_free(all.at);

@@ -138,7 +138,8 @@ static void print(const json_t *list)
 	json_array_foreach(list, i, one) {
 		has_local |= !json_is_true(json_object_get(one, "cluster"));
 		if (*ctl_text(one, "why"))
-			printf("%s: %s\n", cell_path(one, "path"), ctl_text(one, "why"));
+			printf("%s, every %s: %s\n", cell_path(one, "path"), ctl_text(one, "every"),
+			       ctl_text(one, "why"));
 	}
 	if (has_local)
 		puts("notice: a schedule with its own timer ends with that machine. To hand it over to the "

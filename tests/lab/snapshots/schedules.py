@@ -147,6 +147,8 @@ def guests(cluster):
     expect("a later timer finds nothing to do", timers(cluster, (1,)) == [])
     expect("a guest's list has both", [(s["every"], s["each"]) for s in snapshot(cluster, "list", f"{top}/1")["schedules"]] ==
            [("week", False), ("day", True)])
+    for verb, code in (("unschedule", 0), ("run", 1)):
+        command(cluster, "snapshot", verb, f"{top}/0", well=code, says=f"for each guest in {top} covers it every day")
     for day in (1, 2):
         next_day(cluster, top, day, sites=(0, 1, 2))
     snapshot(cluster, "run", top)       # two that prune at once may leave it to each other
@@ -185,7 +187,8 @@ def guests(cluster):
     snapshot(cluster, "delete", f"{top}/0", "daily-2020-02-04", "--yes")
     snapshot(cluster, "run", top)
     is_quiet(cluster)
-    deleted = json.loads(cluster.distcloud("trash", "list", "--json"))["entries"]
+    # The list also has what is not kept, until the kernel has let go of it.
+    deleted = [e for e in json.loads(cluster.distcloud("trash", "list", "--json"))["entries"] if "left_s" in e]
     expect(f"the trash has the disks, and nothing that was pruned: {deleted}",
            sorted(e["path"] for e in deleted) == ["/moved/0/second", "/moved/3/more/disk", "/moved/stray"])
     snapshot(cluster, "unschedule", top)
