@@ -188,9 +188,8 @@ def guests(cluster):
     snapshot(cluster, "run", top)
     is_quiet(cluster)
     # The list also has what is not kept, until the kernel has let go of it.
-    deleted = [e for e in json.loads(cluster.distcloud("trash", "list", "--json"))["entries"] if "left_s" in e]
-    expect(f"the trash has the disks, and nothing that was pruned: {deleted}",
-           sorted(e["path"] for e in deleted) == ["/moved/0/second", "/moved/3/more/disk", "/moved/stray"])
+    wait_for("the trash to have the disks, and nothing that was pruned", lambda: ["/moved/0/second", "/moved/3/more/disk", "/moved/stray"] == sorted(
+        e["path"] for e in json.loads(cluster.distcloud("trash", "list", "--json"))["entries"] if "left_s" in e), 60, 0.3)
     snapshot(cluster, "unschedule", top)
     shutil.rmtree(f"{top}/1")
     expect("none is left", listed(cluster) == [] and timers(cluster) == [])
