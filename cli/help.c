@@ -17,7 +17,7 @@ static const char options_text[] =
 	"  -V, --version      print the version\n"
 	"\n"
 	"exit codes: 0 all is well, 1 it works but needs attention (status, scrub, why, file recover, check)\n"
-	"or is not safe now (ok-to-stop, upgrade) or not finished (vote) or not confirmed (disk, machine),\n"
+	"or is not safe now (ok-to-stop, upgrade) or not finished (vote) or not confirmed (a question),\n"
 	"2 failed, 64 wrong usage\n";
 
 static void print_summary(const struct command *c)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "cli/trash/trash.h"
 #include "common/server/admin.h"
 
 static const struct command_option option_alone = {.name = "alone", .has_value = true};
@@ -132,7 +133,9 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 		return CTL_USAGE;
 	}
 	add_times(c, args);
-	code = ctl_show(c, &policy, args);
+	code = ctl_has(c, &option_trash) ? trash_confirm_time(c, ctl_number(args, "trash_s")) : CTL_OK;
+	if (code == CTL_OK)
+		code = ctl_show(c, &policy, args);
 	json_decref(args);
 	return code;
 }
@@ -161,7 +164,7 @@ const struct command command_policy_show = {
 static const char policy_set_help[] =
 	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n"
 	"                            [--scrub-every TIME|never] [--rebuild-after TIME|never]\n"
-	"                            [--trash TIME|off]\n\n"
+	"                            [--trash TIME|off] [--yes]\n\n"
 	"--alone and --prefer are for a cluster with exactly two data sites. With go-on, one site confirms\n"
 	"writes alone while the other is away; those writes would be lost with it. With wait, fsync waits\n"
 	"for both. If only the link between the two is cut, the site goes on that files depend on already,\n"
@@ -170,14 +173,16 @@ static const char policy_set_help[] =
 	"the sizes of packets then reveal something about the content, even with TLS.\n\n"
 	"--scrub-every is the time from the end of a disk's scrub to its next one: 30d unless it is set.\n"
 	"--rebuild-after is how long a disk or machine may be dead before its data is rebuilt in its site.\n"
-	"--trash keeps deleted files for that long. A TIME is one " TIME_EXAMPLES ".\n";
+	"--trash keeps deleted files for that long, also those that are in the trash already. If some of\n"
+	"them would go within an hour, it asks; --yes answers for a script, and no gives exit code 1.\n"
+	"A TIME is one " TIME_EXAMPLES ".\n";
 
 const struct command command_policy_set = {
 	.words = "policy set",
 	.summary = "change these, or which site is preferred",
 	.help = policy_set_help,
 	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,
-	                   &option_rebuild_after, &option_trash),
+	                   &option_rebuild_after, &option_trash, &option_yes),
 	.check = check_times,
 	.run = ctl_policy_set,
 };

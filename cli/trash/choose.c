@@ -143,6 +143,22 @@ json_t *choose_to_restore(const json_t *list, uint64_t id)
 	return chosen;
 }
 
+json_t *choose_reused(const json_t *chosen)
+{
+	json_t *reused = json_object();
+	const json_t *row;
+	char key[24];
+	size_t i;
+
+	json_array_foreach(chosen, i, row) {
+		snprintf(key, sizeof(key), "%" PRIu64, ctl_number(row, "directory"));
+		if (row_depth(row) > 0 && ctl_is(row, "type", "file") && row_has(row, "taken") &&
+		    row_has(row, "directory_deleted"))
+			(void)json_object_set_new(reused, key, json_true());
+	}
+	return reused;
+}
+
 /* --- purging --- */
 
 json_t *choose_to_purge(const json_t *list, uint64_t id)

@@ -103,7 +103,7 @@ json_t *trash_fetch(struct ctl *c, const char *path)
 
 json_t *trash_public_row(const json_t *row)
 {
-	static const char *const inner[] = {"depth", "index", "directory_deleted", "superseded"};
+	static const char *const inner[] = {"depth", "index", "directory_deleted", "superseded", "taken"};
 	json_t *o = json_deep_copy(row);
 
 	for (unsigned i = 0; i < ARRAY_LEN(inner); i++)

@@ -105,9 +105,10 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 static const char help[] =
 	"usage: distcloud trash list [PATH]\n\n"
 	"Lists what was deleted and can be restored, or only what lay at or below PATH. LEFT is its time in\n"
-	"the trash, which begins when nobody has it open any more. SPACE leaves out what a snapshot holds\n"
-	"of a file that has its name. PATH is in a mount of the datastore on this machine, or counts from\n"
-	"the root of the datastore. For root. distcloud policy set --trash TIME turns the trash on.\n";
+	"the trash, which begins when nobody has it open any more. Until that is known, for some seconds\n"
+	"after any deletion, it says \"open\". SPACE leaves out what a snapshot holds of a file that has its\n"
+	"name. PATH is in a mount of the datastore on this machine, or counts from the root of the datastore,\n"
+	"and has no wildcards. For root. distcloud policy set --trash TIME turns the trash on.\n";
 
 const struct command command_trash_list = {
 	.words = "trash list",

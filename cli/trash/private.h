@@ -36,6 +36,9 @@ static inline bool row_has(const json_t *row, const char *flag)
 
 /* What a restore brings back, in that order: directories from the top down, snapshots, other files. */
 json_t *choose_to_restore(const json_t *list, uint64_t id);
+/* The ids, as keys, of the chosen directories whose path leads to another guest now: to a directory that was
+ * made again, and has a file with the name of one of theirs. */
+json_t *choose_reused(const json_t *chosen);
 /* All at and below the path, or the one with that id and what was in it; directories after their entries. */
 json_t *choose_to_purge(const json_t *list, uint64_t id);
 bool same_step(const json_t *a, const json_t *b); /* one order may restore both */

@@ -1,4 +1,5 @@
-/* trash purge. It removes only what it has shown, and nothing that is open. */
+/* trash purge, which removes only what it has shown and nothing that is open, and the like question before the
+ * trash's time is shortened. */
 #include "cli/trash/private.h"
 
 #include "common/base/clock.h"
@@ -6,6 +7,7 @@
 #define CLOSED_WITHIN (5 * NSEC_SEC) /* the leader has to ask who has a deleted file open */
 #define ASK_EVERY (250 * NSEC_MSEC)
 #define NAMED_MAX 20
+#define SOON_S 3600 /* so that 7m for 7d is asked about, too */
 
 static size_t count_open(const json_t *rows)
 {
@@ -64,18 +66,61 @@ static json_t *leave_open(const struct ctl *c, const json_t *chosen)
 	return rows;
 }
 
-static bool consent(const struct ctl *c, const json_t *rows, uint64_t bytes)
+static bool consent(const struct ctl *c, const json_t *rows, uint64_t bytes, const char *when)
 {
 	FILE *out = c->json ? stderr : stdout;
 	const size_t n = json_array_size(rows);
 
-	fprintf(out, "This deletes %zu %s of the trash, with %s, for good:\n", n, n == 1 ? "entry" : "entries",
-	        ctl_size_text(bytes));
+	fprintf(out, "This deletes %zu %s of the trash, with %s, for good%s:\n", n,
+	        n == 1 ? "entry" : "entries", ctl_size_text(bytes), when);
 	for (size_t i = 0; i < MIN(n, (size_t)NAMED_MAX); i++)
 		fprintf(out, "- %s\n", path_shown(c, json_array_get(rows, n - 1 - i)));
 	if (n > NAMED_MAX)
 		fprintf(out, "- and %zu more\n", n - NAMED_MAX);
 	return ctl_confirm(c);
+}
+
+/* The time of a file that is open has not begun. */
+static enum ctl_exit ask_for_shorter(struct ctl *c, uint64_t keep_s)
+{
+	json_t *all = trash_fetch(c, NULL), *chosen, *rows, *row;
+	uint64_t bytes = 0;
+	bool agreed;
+	size_t i;
+
+	if (!all)
+		return CTL_FAILED;
+	chosen = choose_to_purge(all, 0);
+	rows = json_array();
+	json_array_foreach(chosen, i, row) {
+		const uint64_t age_s =
+			row_has(row, "open") ? 0 : ctl_number(all, "keep_s") - ctl_number(row, "left_s");
+
+		if (age_s + SOON_S < keep_s)
+			continue;
+		bytes += ctl_number(row, "bytes");
+		(void)json_array_append(rows, row);
+	}
+	agreed = json_array_size(rows) == 0 || consent(c, rows, bytes, keep_s ? ", now or within an hour" : "");
+	json_decref(rows);
+	json_decref(chosen);
+	json_decref(all);
+	return agreed ? CTL_OK : CTL_DEGRADED;
+}
+
+enum ctl_exit trash_confirm_time(struct ctl *c, uint64_t keep_s)
+{
+	json_t *policy;
+	bool shorter;
+
+	if (ctl_has(c, &option_yes))
+		return CTL_OK;
+	policy = trash_ask(c, "policy", json_object());
+	if (!policy)
+		return CTL_FAILED;
+	shorter = keep_s < ctl_number(policy, "trash_s");
+	json_decref(policy);
+	return shorter ? ask_for_shorter(c, keep_s) : CTL_OK;
 }
 
 static bool purge_all(struct ctl *c, const json_t *rows, uint64_t seen)
@@ -125,7 +170,7 @@ static enum ctl_exit purge(struct ctl *c, const char *given, const char *path)
 		fprintf(stderr, "distcloud: %s is not in the trash%s; distcloud trash list says what is\n",
 		        ctl_shown(given), trash_id(c) ? " with that ID" : "");
 		code = CTL_FAILED;
-	} else if (json_array_size(rows) > 0 && !consent(c, rows, bytes)) {
+	} else if (json_array_size(rows) > 0 && !consent(c, rows, bytes, "")) {
 		code = CTL_DEGRADED;
 	} else {
 		code = purge_all(c, rows, seen) ? report(c, json_array_size(rows), bytes, count_open(chosen))

@@ -16,6 +16,12 @@ static const char *why_text(const char *outcome)
 		{"taken", "that name is taken; move away what has it, and repeat the command"},
 		{"other-rights", "its path, or that of its directory, leads to something with another owner, "
 	                         "group, mode or ACL; move that away, and repeat the command"},
+		{"more-users",
+	         "users might reach it who could not when it was deleted, since a directory on its "
+	         "path has been opened or moved; undo that, or make one of them root's with "
+	         "mode 700, and repeat the command"},
+		{"reused", "a new directory with other files of the same names has its path, as when a guest's "
+	                   "number is used again; move that away, or merge the two with --id"},
 		{"other-group", "it would come into another group of local durability; move away the directory "
 	                        "that took the place of its own, or set that group to default"},
 		{"too-many-snapshots", "its file has 256 snapshots; delete some, and repeat the command"},
@@ -70,7 +76,7 @@ static bool order(struct ctl *c, struct result *r, const json_t *rows)
 
 static bool restore_all(struct ctl *c, struct result *r, const json_t *chosen)
 {
-	json_t *batch = json_array();
+	json_t *batch = json_array(), *reused = choose_reused(chosen);
 	bool good = true;
 
 	for (size_t i = 0; good && i < json_array_size(chosen); i++) {
@@ -79,6 +85,8 @@ static bool restore_all(struct ctl *c, struct result *r, const json_t *chosen)
 		if (json_object_get(r->failed, key_of(row, "directory"))) {
 			(void)json_object_set_new(r->failed, key_of(row, "id"), json_true());
 			r->left_below++;
+		} else if (json_object_get(reused, key_of(row, "id")) && ctl_number(row, "id") != trash_id(c)) {
+			note(r, row, "reused");
 		} else {
 			(void)json_array_append(batch, row);
 		}
@@ -89,7 +97,22 @@ static bool restore_all(struct ctl *c, struct result *r, const json_t *chosen)
 		(void)json_array_clear(batch);
 	}
 	json_decref(batch);
+	json_decref(reused);
 	return good;
+}
+
+static void print_without_file(const json_t *restored)
+{
+	const json_t *row;
+	size_t i, n = 0;
+
+	json_array_foreach(restored, i, row)
+		if (row_has(row, "file_gone") && n++ < NAMED_MAX)
+			printf("notice: the file of the snapshot %s is gone for good; "
+			       "distcloud clone makes a new one from the snapshot\n",
+			       ctl_text(row, "path"));
+	if (n > NAMED_MAX)
+		printf("notice: so are those of %zu more snapshots\n", n - NAMED_MAX);
 }
 
 static void print(const struct result *r, size_t others)
@@ -104,6 +127,7 @@ static void print(const struct result *r, size_t others)
 			printf("restored %s\n", ctl_text(row, "path"));
 	if (json_array_size(r->restored) > NAMED_MAX)
 		printf("and %zu more\n", json_array_size(r->restored) - NAMED_MAX);
+	print_without_file(r->restored);
 	if (json_array_size(r->restored) + json_array_size(r->refused) == 0)
 		puts("it has its name, and nothing is left to restore");
 	if (others > 0)
@@ -217,8 +241,9 @@ static const char help[] =
 	"what was deleted in it and below it comes back. A file that is still open can be restored even\n"
 	"while the trash is off, and its guest runs on.\n\n"
 	"Of several entries with one path it takes the newest, or that with the ID from distcloud trash list.\n"
-	"It never overwrites. A directory that has been made again gets the entries only if it has the same\n"
-	"owner, group, mode and ACL. Exit code 1 if only a part came back; it can be repeated. For root.\n";
+	"It never overwrites, and refuses what more users could reach than before. A directory that has been\n"
+	"made again gets the entries only if it has the same owner, group, mode and ACL, and, without --id,\n"
+	"no file of the same name. Exit code 1 if only a part came back; it can be repeated. For root.\n";
 
 const struct command command_trash_restore = {
 	.words = "trash restore",

@@ -1,5 +1,5 @@
 /* The part of check.c for the records of deleted inodes. */
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/gates.h"
 
 #include <sys/stat.h>
 
@@ -38,7 +38,7 @@ static const char *fault_of(struct catalog *c, const struct inode *i, const stru
 
 	if (i->nlink > 0 || i->pinning & PIN_KEPT)
 		return "it has a name, or its pages are freed";
-	if (name_check(deleted_name(d)) != STATUS_OK || !has(c, key2('O', d->dir, d->ino)))
+	if (name_check(deleted_name(d)) != STATUS_OK || !gates_noted(c, d))
 		return "its name";
 	if (!has_directory(c, d) || file_project(d->dir) != file_project(d->ino))
 		return "its directory";

@@ -119,6 +119,16 @@ bool catalog_history(struct catalog *c, uint64_t ino, struct catalog_history *ou
 	return true;
 }
 
+uint64_t catalog_snapshot_origin(struct catalog *c, uint64_t ino)
+{
+	struct inode i;
+	struct base b;
+
+	if (!inode_load(c, ino, &i) || !(i.sharing & SHARING_SNAPSHOT) || !base_load(c, &i, &b, NULL))
+		return 0;
+	return b.layer[0].origin;
+}
+
 bool catalog_left_locks(struct catalog *c, uint64_t ino, session_id_t ended)
 {
 	struct lock_table t;

@@ -37,4 +37,5 @@ struct catalog_history {
 };
 
 bool catalog_history(struct catalog *c, uint64_t ino, struct catalog_history *out);
+uint64_t catalog_snapshot_origin(struct catalog *c, uint64_t ino); /* 0: it is no snapshot */
 bool catalog_left_locks(struct catalog *c, uint64_t ino, session_id_t ended); /* it had some when it ended */

@@ -72,5 +72,6 @@ bool catalog_trash_queued_next(struct catalog *c, struct trash_place *at);
  *   EXISTS      the name is taken
  *   PENDING     a directory whose path an equal one has taken: its entries can be restored there
  *   MOVED       a directory that would change its group of local durability, or nest one
+ *   SEALED      users might reach it there who could not when it was deleted
  *   RANGE       a snapshot of a file that has SNAPSHOTS_MAX */
 enum status catalog_restore_plan(struct catalog *c, const struct catalog_deleted *d, uint64_t *dir);

@@ -440,6 +440,7 @@ TESTS = [
     *script("snapshots/trash.py",
             quick("trash", 15, "", megabytes=300),
             full("trash_mistakes", 40, words="mistakes", needs="rsync", megabytes=400),
+            full("trash_elsewhere", 30, words="elsewhere", megabytes=500),
             full("trash_lost", 20, words="lost", megabytes=400),
             soak("trash-space", "the trash gives way to a neighbour and to a quota, and is drained", words="space"),
             soak("trash-catalog", "the trash gives way before the catalog is full", words="catalog"),
@@ -554,6 +555,7 @@ TESTS = [
             full("nfs_ghost", 40),
             full("nfs_ghost_3", 50, words="3"),
             needs="tun"),
+    *script("nfs/nfs_trash.py", full("nfs_trash", 30), needs="tun rsync"),
     *script("nfs/nfs_options.py", full("nfs_options", 35), needs="tun"),
     *script("nfs/nfs_session.py", full("nfs_session", 10)),
 

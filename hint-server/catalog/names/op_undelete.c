@@ -3,7 +3,7 @@
 #include "hint-server/catalog/names/acl.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/gates.h"
 
 #include <sys/stat.h>
 
@@ -80,6 +80,8 @@ enum status catalog_restore_plan(struct catalog *c, const struct catalog_deleted
 	}
 	if ((inode_is(&i, S_IFDIR) && group_changes(c, &i, *dir)) || group_would_nest(c, &i, &home))
 		return STATUS_MOVED;
+	if (!gates_hold(c, d, &i, *dir))
+		return STATUS_SEALED;
 	return is_one_too_many(c, &i) ? STATUS_RANGE : STATUS_OK;
 }
 

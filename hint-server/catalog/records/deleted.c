@@ -3,12 +3,13 @@
  *   I 0                          u64 the trash's clock
  *   I ino                        DELETED_RECORD, then the name. While the inode has a name, `dir` is 0 and only
  *                                `unwanted` and `index` count: see op_discard and catalog_undeleted()
- *   O dir ino                    that deleted inode had its last name there
+ *   O dir ino                    that deleted inode had its last name there; the value is in gates.c
  *   1 project,queue kept_at ino  it is kept, and can be purged
  *   2 project                    TRASH_RECORD */
 #include "hint-server/catalog/records/db.h"
 
 #include "common/base/record.h"
+#include "hint-server/catalog/records/gates.h"
 
 #include <sys/stat.h>
 
@@ -109,7 +110,6 @@ void trash_mark_unwanted(struct catalog *c, uint64_t ino, bool unwanted)
 void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct span name, uint64_t now)
 {
 	struct catalog_deleted d = {.ino = i->ino}, mark;
-	const struct key k = key2('O', dir, i->ino);
 
 	if (i->nlink > 0 || catalog_level(c) < LEVEL_TRASH)
 		return;
@@ -119,7 +119,7 @@ void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct
 		d.wall = now;
 		d.unwanted = record_load(c, i->ino, &mark) && mark.unwanted;
 		memcpy(d.name, name.p, name.len);
-		db_mark(c, &k);
+		gates_note(c, dir, i->ino);
 	}
 	record_store(c, &d);
 }

@@ -2,6 +2,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/catalog/inventory.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -11,8 +12,7 @@
 #define PATH_BYTES 4096
 #define ROWS_MAX 500
 #define RECORDS_LOOKED_AT 10000
-#define ENTRIES_OF_ONE 1000000u /* in directories, to find one path */
-#define ENTRIES_OF_PAGE 50000u
+#define ENTRIES_OF_PAGE 50000u /* in directories, to find paths; also the most for one name */
 #define IDS_MAX 256
 
 static struct span span_of(const char *text)
@@ -34,9 +34,12 @@ struct listing {
 	char top[PATH_BYTES]; /* what is asked for, without a slash at its end; so the root is "" */
 	uint64_t dir; /* of the last record, and: */
 	char dir_path[PATH_BYTES]; /* ... its path, in the same form */
+	bool dir_counts; /* ... it lies above or below the top; else the rest is not set */
 	bool dir_named; /* ... it is not deleted */
 	uint64_t dir_now; /* ... what has that path now; 0: nothing */
 	unsigned entries; /* looked at, in directories */
+	uint64_t chain[TREE_DEPTH_MAX];
+	struct tree_level level[TREE_DEPTH_MAX]; /* where the last name of each depth was found */
 	json_t *rows;
 };
 
@@ -63,19 +66,105 @@ static uint64_t inode_at(struct hint *h, const char *path)
 	return catalog_path(h->catalog, span_of(*path ? path : "/"), &ino) == 0 ? ino : 0;
 }
 
+/* Fills `chain` from the directory up to, but without, the root. Returns how many; -1: it has no path. */
+static int climb(struct listing *l, uint64_t dir)
+{
+	struct catalog_deleted d;
+	struct catalog_inode i;
+	int n = 0;
+
+	for (; dir != FILE_ROOT; n++) {
+		if (n == TREE_DEPTH_MAX)
+			return -1;
+		l->chain[n] = dir;
+		if (catalog_deleted(l->h->catalog, dir, &d))
+			dir = d.dir;
+		else if (catalog_inode(l->h->catalog, dir, &i))
+			dir = i.parent;
+		else
+			return -1;
+	}
+	return n;
+}
+
+static bool is_called(struct listing *l, uint64_t parent, uint64_t dir, struct span name)
+{
+	struct catalog_deleted d;
+	uint64_t ino;
+
+	if (catalog_deleted(l->h->catalog, dir, &d))
+		return strlen(d.name) == name.len && memcmp(d.name, name.p, name.len) == 0;
+	return catalog_lookup(l->h->catalog, parent, name, &ino) && ino == dir;
+}
+
+/* Records come by the number of their directory, which mostly is the order of its parent's entries too. So the
+ * search goes on after *cookie, and only then begins at the start. */
+static void find_name(struct listing *l, uint64_t parent, uint64_t dir, uint64_t *cookie,
+                      char out[NAME_BYTES_MAX + 1])
+{
+	struct catalog_entry e = {.cookie = *cookie};
+	struct catalog_deleted d;
+
+	if (catalog_deleted(l->h->catalog, dir, &d)) {
+		memcpy(out, d.name, sizeof(d.name));
+		return;
+	}
+	for (unsigned n = 0; n < ENTRIES_OF_PAGE; n++, l->entries++) {
+		if (!catalog_entry_next(l->h->catalog, parent, e.cookie, &e)) {
+			e.cookie = 0;
+		} else if (e.ino == dir) {
+			snprintf(out, NAME_BYTES_MAX + 1, "%.*s", (int)e.name.len, (const char *)e.name.p);
+			*cookie = e.cookie;
+			return;
+		}
+	}
+	snprintf(out, NAME_BYTES_MAX + 1, "(directory %" PRIu64 ")", dir);
+}
+
+/* False: it lies neither above nor below the top. The names of the top cost no search. */
+static bool find_dir_path(struct listing *l)
+{
+	const int depth = climb(l, l->dir);
+	const char *top = l->top;
+	uint64_t parent = FILE_ROOT;
+	size_t len = 0;
+
+	l->dir_path[0] = '\0';
+	for (int k = 0; k < depth && len < sizeof(l->dir_path); k++) {
+		struct tree_level *level = &l->level[k];
+		const uint64_t dir = l->chain[depth - 1 - k];
+		char found[NAME_BYTES_MAX + 1];
+		struct span name;
+
+		if (*top) {
+			name = (struct span){(const uint8_t *)top + 1, (uint32_t)strcspn(top + 1, "/")};
+			if (!is_called(l, parent, dir, name))
+				return false;
+			top += 1 + name.len;
+		} else {
+			uint64_t cookie = level->dir == parent && level->cookie ? level->cookie - 1 : 0;
+
+			find_name(l, parent, dir, &cookie, found);
+			*level = (struct tree_level){.dir = parent, .cookie = cookie};
+			name = span_of(found);
+		}
+		len += (size_t)snprintf(l->dir_path + len, sizeof(l->dir_path) - len, "/%.*s", (int)name.len,
+		                        (const char *)name.p);
+		parent = dir;
+	}
+	if (depth < 0 || len >= sizeof(l->dir_path))
+		snprintf(l->dir_path, sizeof(l->dir_path), "/(directory %" PRIu64 ")", l->dir);
+	return true;
+}
+
 static void enter_dir(struct listing *l, uint64_t dir)
 {
-	unsigned entries = ENTRIES_OF_ONE;
 	struct catalog_deleted d;
 
 	l->dir = dir;
-	if (catalog_deleted_path(l->h->catalog, dir, l->dir_path, sizeof(l->dir_path), &entries) < 0)
-		snprintf(l->dir_path, sizeof(l->dir_path), "/(directory %" PRIu64 ")", dir);
-	if (dir == FILE_ROOT)
-		l->dir_path[0] = '\0';
-	l->entries += ENTRIES_OF_ONE - entries;
+	l->dir_counts = find_dir_path(l);
 	l->dir_named = !catalog_deleted(l->h->catalog, dir, &d);
-	l->dir_now = l->dir_named ? dir : inode_at(l->h, l->dir_path);
+	l->dir_now = l->dir_named || !l->dir_counts ? dir : inode_at(l->h, l->dir_path);
 }
 
 /* How many levels `path` lies below `top`; -1: it does not. */
@@ -102,8 +191,11 @@ static json_t *row_of(struct listing *l, const struct catalog_deleted *d, const 
 {
 	const uint64_t keep_ms = (uint64_t)catalog_policy(l->h->catalog).time[POLICY_TRASH].seconds * 1000;
 	const uint64_t ends = d->kept_at + keep_ms;
+	const uint64_t origin = catalog_snapshot_origin(l->h->catalog, d->ino);
 	json_t *o = json_object();
+	struct catalog_inode of;
 	uint64_t now;
+	const bool taken = l->dir_now && catalog_lookup(l->h->catalog, l->dir_now, span_of(d->name), &now);
 
 	admin_put(o, "id", d->ino);
 	admin_put_text(o, "type", type_of(&i->fields));
@@ -119,9 +211,10 @@ static json_t *row_of(struct listing *l, const struct catalog_deleted *d, const 
 	admin_put(o, "index", d->index);
 	admin_put(o, "directory", d->dir);
 	admin_put_bool(o, "directory_deleted", !l->dir_named);
-	admin_put_bool(o, "superseded",
-	               l->dir_now && catalog_lookup(l->h->catalog, l->dir_now, span_of(d->name), &now) &&
-	                       catalog_undeleted(l->h->catalog, now) > d->index);
+	admin_put_bool(o, "taken", taken);
+	admin_put_bool(o, "superseded", taken && catalog_undeleted(l->h->catalog, now) > d->index);
+	if (origin && catalog_inode(l->h->catalog, origin, &of))
+		admin_put_bool(o, "file_gone", of.fields.nlink == 0 && !of.deleted);
 	return o;
 }
 
@@ -158,7 +251,8 @@ static bool fill(struct listing *l, project_t asker, struct catalog_deleted *at)
 			continue;
 		if (at->dir != l->dir)
 			enter_dir(l, at->dir);
-		add_row(l, at);
+		if (l->dir_counts)
+			add_row(l, at);
 	}
 	return true;
 }
@@ -225,6 +319,7 @@ static const char *outcome_word(enum status plan)
 		[STATUS_PENDING] = "merged",
 		[STATUS_EXISTS] = "taken",
 		[STATUS_NOT_PERMITTED] = "other-rights",
+		[STATUS_SEALED] = "more-users",
 		[STATUS_MOVED] = "other-group",
 		[STATUS_NOT_FOUND] = "no-directory",
 		[STATUS_RANGE] = "too-many-snapshots",

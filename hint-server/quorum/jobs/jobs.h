@@ -93,6 +93,8 @@ struct trash {
 	uint64_t proposed;              /* the clock in the last entry that the job has proposed */
 	nsec_t due, catalog_due;
 	uint64_t short_pages;           /* of the disks, at the last look */
+	uint64_t short_sites;           /* ... which lie in these sites, as bits */
+	struct trash_place passed;      /* up to this entry, no purge frees space there */
 	struct trash_credit {           /* purged, and perhaps not reported as free yet */
 		project_t project;
 		uint64_t pages;

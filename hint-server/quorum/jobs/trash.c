@@ -3,11 +3,13 @@
  * session is asked or ended (trap S12). */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "hint-server/catalog/inventory.h"
 #include "hint-server/quorum/state.h"
 
 #include <sys/stat.h>
 
 #define BATCH_MAX 256
+#define LOOKED_AT_MAX 2048 /* entries in one turn, for those that lie in a site */
 #define LOOK_EVERY (200 * NSEC_MSEC)
 #define LOOK_AGAIN (20 * NSEC_MSEC)
 #define STEP_MAX (5 * NSEC_SEC)     /* a leader that has slept for longer does not count that time */
@@ -47,11 +49,12 @@ static uint64_t keep_ms(struct hint *h)
 struct oldest {
 	struct trash_place *head; /* of each queue that has more */
 	unsigned n;
+	struct trash_place last; /* only what comes after its kept_at and ino is left */
 };
 
 static void oldest_add(struct hint *h, struct oldest *o, project_t project, enum trash_queue queue)
 {
-	struct trash_place at = {project, queue, 0, 0};
+	struct trash_place at = {project, queue, o->last.kept_at, o->last.ino};
 
 	if (!catalog_trash_queued_next(h->catalog, &at))
 		return;
@@ -68,9 +71,9 @@ static struct oldest oldest_of(struct hint *h, project_t project)
 	return o;
 }
 
-static struct oldest oldest_of_all(struct hint *h)
+static struct oldest oldest_of_all(struct hint *h, struct trash_place after)
 {
-	struct oldest o = {0};
+	struct oldest o = {.last = after};
 	struct catalog_trash t;
 
 	for (unsigned from = 0; catalog_trash_from(h->catalog, from, &t); from = t.project + 1u) {
@@ -80,21 +83,35 @@ static struct oldest oldest_of_all(struct hint *h)
 	return o;
 }
 
-/* Adds the oldest to the batch, if it was kept at that time or before, and returns it. 0: there is none. */
-static uint64_t take(struct hint *h, struct oldest *o, struct purge_batch *b, uint64_t kept_by)
+/* Returns the oldest, if it was kept at that time or before, and passes it. 0: there is none. */
+static uint64_t pass(struct hint *h, struct oldest *o, uint64_t kept_by)
 {
 	struct trash_place *first = o->head;
-	uint64_t ino;
 
 	for (unsigned k = 1; k < o->n; k++)
-		if (o->head[k].kept_at < first->kept_at)
+		if (o->head[k].kept_at < first->kept_at ||
+		    (o->head[k].kept_at == first->kept_at && o->head[k].ino < first->ino))
 			first = &o->head[k];
-	if (o->n == 0 || b->n == BATCH_MAX || first->kept_at > kept_by)
+	if (o->n == 0 || first->kept_at > kept_by)
 		return 0;
-	ino = first->ino;
-	put_u64le(b->inos + (size_t)b->n++ * 8, ino);
+	o->last = *first;
 	if (!catalog_trash_queued_next(h->catalog, first))
 		*first = o->head[--o->n];
+	return o->last.ino;
+}
+
+static void batch_add(struct purge_batch *b, uint64_t ino)
+{
+	put_u64le(b->inos + (size_t)b->n++ * 8, ino);
+}
+
+/* As pass(), and adds it to the batch, unless that is full. */
+static uint64_t take(struct hint *h, struct oldest *o, struct purge_batch *b, uint64_t kept_by)
+{
+	const uint64_t ino = b->n < BATCH_MAX ? pass(h, o, kept_by) : 0;
+
+	if (ino)
+		batch_add(b, ino);
 	return ino;
 }
 
@@ -197,21 +214,28 @@ static struct shortfall shortfall_of_disks(struct hint *h)
 	return s;
 }
 
-static bool lies_in(const struct catalog_inode *i, uint64_t sites)
+/* A snapshot's pages lie with its origin. */
+static bool lies_in(struct hint *h, uint64_t ino, uint64_t sites)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint64_t origin = catalog_snapshot_origin(h->catalog, ino);
+	struct catalog_inode i;
+
+	if (!catalog_inode(h->catalog, origin ? origin : ino, &i) || !S_ISREG(i.fields.mode))
+		return false;
+	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (site[k] && sites >> (site[k] - 1) & 1)
 			return true;
-	return i->fields.sharing & SHARING_SNAPSHOT; /* its pages lie with its origin */
+	return false;
 }
 
 static void find_for_space(struct hint *h, struct purge_batch *b)
 {
-	struct trash_credit *credit = &h->leader->jobs.trash.disks;
+	struct trash *t = &h->leader->jobs.trash;
+	struct trash_credit *credit = &t->disks;
 	const struct shortfall s = shortfall_of_disks(h);
-	uint64_t *before = &h->leader->jobs.trash.short_pages, ino, later;
+	uint64_t *before = &t->short_pages, later;
 	struct catalog_inode i;
 	struct oldest o;
 
@@ -221,15 +245,22 @@ static void find_for_space(struct hint *h, struct purge_batch *b)
 	if (s.pages == 0)
 		credit->pages = 0;
 	*before = s.pages;
+	if (s.sites != t->short_sites)
+		t->passed = (struct trash_place){0};
+	t->short_sites = s.sites;
 	if (s.pages <= credit_left(credit, hint_now(h), s.urgent))
 		return;
-	o = oldest_of_all(h);
-	while (credit->pages < s.pages && (ino = take(h, &o, b, UINT64_MAX))) {
-		if (!catalog_inode(h->catalog, ino, &i) || !lies_in(&i, s.sites))
+	o = oldest_of_all(h, t->passed);
+	for (unsigned n = 0; n < LOOKED_AT_MAX && o.n > 0 && b->n < BATCH_MAX && credit->pages < s.pages; n++) {
+		const uint64_t ino = pass(h, &o, UINT64_MAX);
+
+		if (!lies_in(h, ino, s.sites) || !catalog_inode(h->catalog, ino, &i))
 			continue;
+		batch_add(b, ino);
 		credit->pages += pages_of(h, &i, &later);
 		credit->pages += later;
 	}
+	t->passed = o.n > 0 ? o.last : (struct trash_place){0}; /* files move, so it begins again */
 	mem_free(o.head);
 }
 
@@ -291,7 +322,7 @@ static void find_for_catalog(struct hint *h, struct purge_batch *b)
 	if (!catalog_nearly_full(used, total) || kv_copying(h->kv) || hint_now(h) < *due)
 		return;
 	*due = hint_now(h) + NSEC_SEC;
-	take_all(h, oldest_of_all(h), b, UINT64_MAX, BATCH_MAX);
+	take_all(h, oldest_of_all(h, (struct trash_place){0}), b, UINT64_MAX, BATCH_MAX);
 }
 
 /* --- the job --- */

@@ -221,3 +221,12 @@ def refusal(path, name, code=GO):
     if code == GO:
         client.leave()
     return ""
+
+
+def on_mount(path):
+    """A qemu-io with QEMU's locks."""
+    io = object.__new__(QemuIo)
+    io.process = subprocess.Popen(["qemu-io", "-f", "raw", "-t", "none", path], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                  stderr=subprocess.STDOUT, bufsize=0)
+    io.answer()
+    return io

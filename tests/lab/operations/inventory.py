@@ -148,7 +148,7 @@ def trash(cluster):
     cluster.distcloud("trash", "restore", "/bin/guest")
     cluster.distcloud("trash", "purge", "--yes", template.path)
     becomes(cluster, ["/bin"], lambda row: (row["state"], row["snapshots"]), {disk.path: ("named", 2), inos[0]: ("deleted", 0)})
-    cluster.distcloud("policy", "set", "--trash", "off")
+    cluster.distcloud("policy", "set", "--trash", "off", "--yes")
 
 
 def dead_host(cluster):

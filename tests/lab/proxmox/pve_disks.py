@@ -103,7 +103,7 @@ def destroyed(lab):
     content.check(other.file(volid))
     roll_back(other, [volid], "one")
     taken.check(node.file(volid))
-    distcloud("policy", "set", "--trash", "off")
+    distcloud("policy", "set", "--trash", "off", "--yes")
     node("vdisk_free", volid)
     os.unlink(node.config_path(203))
     nothing_is_left(node, "dc", 203)

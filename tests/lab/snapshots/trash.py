@@ -5,13 +5,15 @@ usage: trash.py BINDIR DIRECTORY [PART...]
 
 PART:  daily      (the default) rm -r of a guest with snapshots; rm of a running guest's disk; purge; the time runs out
        mistakes   rsync --delete, mv over a disk, into a project and into a group; paths that are deleted twice, made
-                  again or made by a stranger; a shell in the deleted directory; bad input
+                  again or made by a stranger; an opened directory; a shell in the deleted directory; bad input
        space      a writer and deleter beside a neighbour; the oldest goes first; a quota; a removed project; a drain
+       elsewhere  a short disk takes only the trash that lies in its site
        catalog    the trash gives way before the catalog is full
        warning    deleted images of guests on the mount and on NBD, beside a temporary file, with the trash off
        lost       rescue and restore of the catalog, from a copy in which a file was in the trash
 """
 
+import itertools
 import json
 import os
 import shutil
@@ -98,15 +100,6 @@ def guest(cluster, path):
     return disk, top
 
 
-def on_mount(path):
-    """A qemu-io with QEMU's locks."""
-    io = object.__new__(nbd_lab.QemuIo)
-    io.process = subprocess.Popen(["qemu-io", "-f", "raw", "-t", "none", path], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                  stderr=subprocess.STDOUT, bufsize=0)
-    io.answer()
-    return io
-
-
 def commit(io, disk, page):
     io.do(f"write -P {page + 1} {page * PAGE} {PAGE}")
     io.do("flush")
@@ -117,7 +110,7 @@ def commit(io, disk, page):
 
 def daily(cluster):
     running = Image(cluster, "/vm/mail/disk0.raw", MIB)
-    io = on_mount(running.at(1))
+    io = nbd_lab.on_mount(running.at(1))
     commit(io, running, 0)
     os.unlink(running.at())
     commit(io, running, 1)
@@ -151,7 +144,16 @@ def daily(cluster):
     trash(cluster, "purge", disk.at(), well=1, says="add --yes")
     trash(cluster, "purge", disk.at(), "--yes", says="1 entry is purged")
     trash(cluster, "restore", disk.at(), well=2, says="is not in the trash")
-    cluster.distcloud("policy", "set", "--trash", "1s")
+    cluster.distcloud("policy", "set", "--trash", "1d")
+    for shorter in ("off", "7m"):
+        done = subprocess.run(cluster.distcloud_argv("policy", "set", "--trash", shorter), stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
+        expect(f"{shorter} asks first: {done}", done.returncode == 1 and "deletes 8 entries" in done.stdout and
+               cluster.status()["trash"]["keep_s"] == 86400)
+    trash(cluster, "restore", disk.of("mon"), says="is gone for good; distcloud clone")
+    disk.clone("mon", "/vm/new/disk.raw").check()
+    run(["rm", "-r", top, mount(cluster) + "/vm/new"])
+    cluster.distcloud("policy", "set", "--trash", "1s", "--yes")
     wait_for("the rest to go", lambda: cluster.status()["files"]["total"] == 1 and not entries(cluster), 60, 0.2)
 
 
@@ -193,7 +195,7 @@ def moves(cluster):
     for to in ("geo", "local"):
         disk, top = guest(cluster, f"/to-{to}")
         command(cluster, "snapshot", "create", top, "--every", "hour", "--keep", 3)
-        taken, io = names(cluster, top), on_mount(disk.at(1))
+        taken, io = names(cluster, top), nbd_lab.on_mount(disk.at(1))
         commit(io, disk, 0)
         run(["mv", top, f"{mount(cluster)}/{to}/"])
         commit(io, disk, 1)
@@ -223,6 +225,50 @@ def reused(cluster):
     os.rename(top, top + ".second")
     trash(cluster, "restore", top, "--id", made[0][""][0])
     is_back(top, made[0])
+
+
+def new_guest(cluster):
+    _, top = guest(cluster, "/101")
+    before = tree(top)
+    shutil.rmtree(top)
+    os.mkdir(top)
+    os.chmod(top, 0o750)
+    open(f"{top}/disk.raw", "w").close()
+    kept(cluster, "/101", len(before))
+    trash(cluster, "restore", top, well=2, says="number is used again")
+    expect("it has got nothing of the old one", os.listdir(top) == ["disk.raw"])
+    trash(cluster, "restore", top, "--id", before[""][0], well=1, says="restored /101/guest.xml")
+
+
+def opened(cluster):
+    _, top = guest(cluster, "/opened/vm")
+    before = tree(top)
+    os.chown(top, OWNER, OWNER)
+    os.chmod(os.path.dirname(top), 0o700)
+    os.unlink(f"{top}/guest.xml")
+    os.rename(top, moved := mount(cluster) + "/public")
+    trash(cluster, "restore", moved, well=2, says="users might reach it who could not")
+    expect("it stays away", not os.path.exists(f"{moved}/guest.xml"))
+    os.chown(moved, 0, 0)
+    os.chmod(moved, 0o700)
+    trash(cluster, "restore", moved)
+    os.chmod(moved, 0o750)
+    is_back(moved, before)
+
+
+def siblings(cluster):
+    """Their names do not lie in the order of their inodes, and fill more than one answer."""
+    top, paths = mount(cluster) + "/many", []
+    for n in range(600):
+        os.makedirs(f"{top}/{n}")
+        open(f"{top}/{n}/f", "w").close()
+        os.unlink(f"{top}/{n}/f")
+    for n in reversed(range(600)):
+        paths.append(f"/many/{n}x/f" if n % 40 == 0 else f"/many/{n}/f")
+        if n % 40 == 0:
+            os.rename(f"{top}/{n}", f"{top}/{n}x")
+    expect("all have their paths", [e["path"] for e in kept(cluster, "/many", 600)] == sorted(paths))
+    expect("a path means only itself", [e["path"] for e in entries(cluster, "/many/1")] == ["/many/1/f"])
 
 
 def made_again(cluster):
@@ -277,7 +323,7 @@ def bad_input(cluster):
 
 def mistakes(cluster):
     cluster.distcloud("policy", "set", "--trash", "7d")
-    for part in (rsyncs, moves, reused, made_again, from_inside, bad_input):
+    for part in (rsyncs, moves, reused, new_guest, opened, siblings, made_again, from_inside, bad_input):
         part(cluster)
         step(part.__name__)
     trash(cluster, "purge", "--yes")
@@ -370,6 +416,28 @@ def space(cluster):
         step(part.__name__)
 
 
+def elsewhere(cluster):
+    """One site gets short by live data."""
+    cluster.distcloud("policy", "set", "--trash", "7d")
+    cluster.distcloud("project", "create", "far", "--sites", ",".join(cluster.sites[:2]))
+    cluster.distcloud("project", "create", "near", "--sites", cluster.sites[2])
+    _, top = guest(cluster, "/far/vm")
+    for n in range(2100):       # more than the leader looks at in one turn
+        os.symlink("x", f"{top}/{n}")
+    before = tree(top)
+    shutil.rmtree(top)
+    kept(cluster, "/far", len(before))
+    write(mount(cluster) + "/near/old", MIB)
+    os.unlink(mount(cluster) + "/near/old")
+    kept(cluster, "/near", 1)
+    for n in itertools.takewhile(lambda _: free_share(cluster) >= 0.14, range(200)):
+        write(f"{mount(cluster, 2)}/near/{n}", (8 if n < 24 else 1) * MIB)
+        time.sleep(0 if n < 23 else 0.5)
+    wait_for("the trash in that site to go", lambda: not entries(cluster, "/near"), 60, 0.2)
+    trash(cluster, "restore", top)
+    is_back(top, before)
+
+
 def catalog(cluster):
     """Each file takes 1 MiB of a catalog of 256."""
     cluster.distcloud("policy", "set", "--trash", "7d")
@@ -388,7 +456,7 @@ def catalog(cluster):
 
 def warning(cluster):
     mounted, exported = Image(cluster, "/vm/a/disk", MIB), Image(cluster, "/vm/b/disk.raw", MIB)
-    guests = {mounted: on_mount(mounted.at(1)), exported: nbd_lab.QemuIo(nbd_lab.export(cluster.of("access")[2], exported.path[1:]))}
+    guests = {mounted: nbd_lab.on_mount(mounted.at(1)), exported: nbd_lab.QemuIo(nbd_lab.export(cluster.of("access")[2], exported.path[1:]))}
     with tempfile.NamedTemporaryFile(dir=mount(cluster), delete=False) as temporary:
         os.unlink(temporary.name)
         for disk, io in guests.items():
@@ -439,7 +507,7 @@ def lost(cluster):
         one.check(1)
 
 
-PARTS = {part.__name__: part for part in (daily, mistakes, space, catalog, warning, lost)}
+PARTS = {part.__name__: part for part in (daily, mistakes, space, elsewhere, catalog, warning, lost)}
 WANTED = sys.argv[3:] or ["daily"]
 
 

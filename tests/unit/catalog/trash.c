@@ -168,6 +168,76 @@ Test(catalog_trash, only_a_directory_with_the_same_rights_stands_in)
 	cr_assert_eq(deleted(vm).queue, TRASH_QUEUE_SMALL);
 }
 
+static void give(uint64_t ino, uint32_t uid, uint32_t gid, uint32_t mode)
+{
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_setattr,
+	                                 .op_setattr = {.session = w.a,
+	                                                .ino = ino,
+	                                                .valid = SETATTR_MODE | SETATTR_UID | SETATTR_GID,
+	                                                .mode = mode,
+	                                                .uid = uid,
+	                                                .gid = gid}}),
+	             STATUS_OK);
+}
+
+/* As Linux decides. groups: bit n stands for the group n. An owner can give itself any mode. */
+static bool passes(const uint32_t dir[3], uint32_t uid, unsigned groups)
+{
+	return uid == dir[0] || dir[2] & (groups >> dir[1] & 1 ? 0010 : 0001);
+}
+
+Test(catalog_trash, no_change_of_a_directory_opens_a_file_to_anybody)
+{
+	static const uint32_t modes[] = {0700, 0750, 0705, 0755};
+	const uint64_t sub = make(w.a, vm, "sub", S_IFDIR | 0755), key = make(w.a, sub, "key", S_IFREG | 0644);
+
+	for (unsigned k = 0; k < 24 * 24; k++) {
+		const uint32_t then[] = {k % 3, k / 3 % 2, modes[k / 6 % 4]};
+		const uint32_t now[] = {k / 24 % 3, k / 72 % 2, modes[k / 144]};
+		bool opens = false;
+
+		for (unsigned user = 0; user < 12; user++)
+			opens |= passes(now, 1 + user / 4, user % 4) && !passes(then, 1 + user / 4, user % 4);
+		give(vm, then[0], then[1], then[2]);
+		delete (sub, "key");
+		give(vm, now[0], now[1], now[2]);
+		cr_assert_eq(restore(key), opens ? STATUS_SEALED : STATUS_OK, "case %u", k);
+		give(vm, 0, 0, 0700);
+		cr_assert_eq(restore(key), opens ? STATUS_OK : STATUS_STALE);
+	}
+}
+
+Test(catalog_trash, a_directory_that_has_moved_into_the_open_takes_only_closed_files)
+{
+	const uint64_t sub = make(w.a, vm, "sub", S_IFDIR | 0755), key = make(w.a, sub, "key", S_IFREG | 0644);
+	const uint64_t closed = make(w.a, sub, "closed", S_IFREG | 0600);
+
+	give(closed, 0, 0, 0600);
+	delete (sub, "key");
+	delete (sub, "closed");
+	cr_assert_eq(move(w.a, vm, "sub", FILE_ROOT, "sub", 0), STATUS_OK);
+	cr_assert_eq(restore(key), STATUS_SEALED);
+	cr_assert_eq(restore(closed), STATUS_OK);
+	cr_assert_eq(move(w.a, FILE_ROOT, "sub", vm, "other", 0), STATUS_OK);
+	cr_assert_eq(restore(key), STATUS_OK);
+}
+
+Test(catalog_trash, each_of_many_closed_directories_counts)
+{
+	uint64_t dir[40] = {vm}, key;
+
+	for (unsigned n = 1; n < ARRAY_LEN(dir); n++)
+		give(dir[n] = make(w.a, dir[n - 1], "sub", S_IFDIR), 100 + n, 100 + n, 0750);
+	key = make(w.a, dir[39], "key", S_IFREG | 0644);
+	for (unsigned n = 1; n < ARRAY_LEN(dir); n++) {
+		delete (dir[39], "key");
+		give(dir[n], 100 + n, 100 + n, 0755);
+		cr_assert_eq(restore(key), STATUS_SEALED);
+		give(dir[n], 100 + n, 100 + n, 0750);
+		cr_assert_eq(restore(key), STATUS_OK);
+	}
+}
+
 Test(catalog_trash, old_entries_of_the_log_spare_a_later_deletion)
 {
 	uint8_t bytes[8];
