@@ -7,7 +7,8 @@
 
 static bool is_its(const struct run *r, const char *name)
 {
-	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has_config && strcmp(name, CONFIG_FILE) == 0);
+	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has_config && strcmp(name, CONFIG_FILE) == 0) ||
+	          strcmp(name, DISTRUST_FILE) == 0;
 
 	for (unsigned i = 0; !is && i < r->m.n; i++) {
 		char *export = export_name(&r->m.file[i]);
@@ -38,7 +39,7 @@ static bool has_only_its_own(const struct history *h, const struct run *r, json_
 	return has;
 }
 
-/* The first run of the chain that has the oldest of those to keep. Damaged runs do not count. */
+/* The first run of the chain that has the oldest of those to keep. Damaged runs and other jobs' do not count. */
 static unsigned first_kept(const struct night *n, const struct history *h)
 {
 	const char *since = h->at[h->n - 1]->m.since;
@@ -53,7 +54,7 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 		if (counted < n->settings->keep ||
 		    (r->is_known && r->m.time_ms + 1000 * n->settings->min_age_s > n->time_ms))
 			first = i;
-		counted += !r->fault;
+		counted += !r->fault && strcmp(r->m.mark, n->mark) == 0;
 	}
 	for (unsigned i = h->n; i-- > first;)
 		while (h->at[i]->is_known && first > 0 &&
@@ -62,25 +63,67 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 	return first;
 }
 
+static bool is_in_later_run(const struct history *h, unsigned from, const char *file)
+{
+	for (unsigned i = from; i < h->n; i++)
+		if (!h->at[i]->fault && manifest_file(&h->at[i]->m, file))
+			return true;
+	return false;
+}
+
+/* Why the chain [from, to) stays in spite of its age, for mem_free(); NULL: it may go. */
+static char *why_spared(const struct night *n, const struct history *h, unsigned from, unsigned to)
+{
+	for (unsigned i = from; i < to; i++) {
+		const struct manifest *m = &h->at[i]->m;
+
+		if (strcmp(m->mark, n->mark) != 0)
+			return mem_printf("was made on another machine, or under another path of the target");
+		for (unsigned k = 0; k < m->n; k++)
+			if (!is_in_later_run(h, to, m->file[k].name))
+				return mem_printf("has the last copy of %s", shown(m->file[k].name, NULL));
+	}
+	return NULL;
+}
+
+static bool plan_chain(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row)
+{
+	char *why = why_spared(n, h, from, to);
+	const bool goes = !why;
+
+	if (why)
+		json_array_append_new(
+			json_object_get(row, "spared"),
+			json_pack("{s:s, s:o}", "chain", h->at[from]->name, "why", admin_path(why)));
+	for (unsigned i = from; i < to; i++)
+		h->at[i]->expires = goes;
+	mem_free(why);
+	return goes;
+}
+
 /* A run without a manifest may belong to the chain before it, so nothing from that chain on can go. */
-void expire_plan(const struct night *n, const struct history *h, json_t *row, unsigned *from, unsigned *to)
+bool expire_plan(const struct night *n, struct history *h, json_t *row)
 {
 	const char *since = h->at[h->n - 1]->m.since;
 	const unsigned first = n->settings->keep ? first_kept(n, h) : 0;
+	unsigned from = 0;
+	bool any = false;
 
-	for (*from = 0; *from < first && strcmp(h->at[*from]->name, since) < 0;)
-		++*from;
-	*to = *from;
-	for (unsigned i = *from; i <= first; i++) {
+	while (from < first && strcmp(h->at[from]->name, since) < 0)
+		from++;
+	for (unsigned i = from; i <= first; i++) {
 		const struct run *r = h->at[i];
 
 		if (!r->is_known || strcmp(r->m.since, since) != 0)
 			break;
-		if (!r->m.parent[0])
-			*to = i;
+		if (!r->m.parent[0] && from < i) {
+			any |= plan_chain(n, h, from, i, row);
+			from = i;
+		}
 		if (i < first && !has_only_its_own(h, r, row))
 			break;
 	}
+	return any;
 }
 
 /* --- the comparison --- */
@@ -146,19 +189,20 @@ static int remove_run(const struct history *h, const struct run *r)
 }
 
 /* The index forgets them first, and the newest goes first: what a kill leaves can be restored. */
-bool expire_delete(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row)
+bool expire_delete(const struct night *n, struct history *h, json_t *row)
 {
-	for (unsigned i = from; i < to; i++)
-		h->at[i]->is_absent = true;
+	for (unsigned i = 0; i < h->n; i++)
+		h->at[i]->is_absent |= h->at[i]->expires;
 	history_note(h, false);
 	if (!target_save(n->target))
 		return false;
-	while (to-- > from) {
-		const int rc = remove_run(h, h->at[to]);
+	for (unsigned i = h->n; i-- > 0;) {
+		const int rc = h->at[i]->expires ? remove_run(h, h->at[i]) : 0;
 
 		if (rc < 0)
-			return fail("cannot delete %s: %s", shown(h->path, h->at[to]->name), err_text(rc));
-		json_array_insert_new(json_object_get(row, "deleted"), 0, json_string(h->at[to]->name));
+			return fail("cannot delete %s: %s", shown(h->path, h->at[i]->name), err_text(rc));
+		if (h->at[i]->expires)
+			json_array_insert_new(json_object_get(row, "deleted"), 0, json_string(h->at[i]->name));
 	}
 	return true;
 }

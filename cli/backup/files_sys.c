@@ -1,6 +1,5 @@
 /* Files in places where others may have put links. */
 #include "cli/backup/private.h"
-#include "cli/trash/discard.h"
 
 #include "cli/trash/discard.h"
 

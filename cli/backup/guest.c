@@ -3,8 +3,10 @@
 
 #include "common/wire/inventory.h"
 
+#include <sys/xattr.h>
 #include <time.h>
 
+#define LABEL_XATTR "user.distcloud.backup-label"
 #define CHAIN_RUNS_MAX 250 /* a reader has a file of each open */
 #define EARLY_MS_MAX 3600000u /* a timer does not fire at the same second every night */
 
@@ -12,9 +14,10 @@
 
 json_t *guest_row(const char *name, const char *source, const char *state)
 {
-	return json_pack("{s:o, s:o, s:s, s:n, s:n, s:i, s:b, s:[], s:[], s:[], s:[], s:n}", "guest",
+	return json_pack("{s:o, s:o, s:s, s:n, s:n, s:i, s:b, s:[], s:[], s:[], s:[], s:[], s:n}", "guest",
 	                 admin_path(name), "source", admin_path(source), "state", state, "run", "new_chain",
-	                 "data_bytes", 0, "compared", false, "deleted", "former", "lacks", "warnings", "why");
+	                 "data_bytes", 0, "compared", false, "deleted", "spared", "former", "lacks", "warnings",
+	                 "why");
 }
 
 void row_warn(json_t *row, const char *fmt, ...)
@@ -66,7 +69,6 @@ struct backup {
 	const struct run *last; /* with a manifest; NULL: none */
 	struct run *run;        /* this one, the last of the history */
 	struct shot old, new;   /* both in the order of this run's files */
-	bool had_base;          /* the last run's snapshot is there */
 	json_t *row;
 };
 
@@ -96,6 +98,12 @@ static uint32_t mode_of(const struct place *guest, const struct saved *s, uint32
 	return otherwise;
 }
 
+/* With an ACL the group's bits are its mask, and the others' may not hold for all others. */
+static struct owner owner_of(const struct stat *st, uint32_t mode, bool has_acl)
+{
+	return (struct owner){st->st_uid, st->st_gid, mode & (has_acl ? 07700 : 07777)};
+}
+
 static bool add_file(struct backup *b, int dir, const char *name)
 {
 	struct manifest *m = &b->run->m;
@@ -117,7 +125,8 @@ static bool add_file(struct backup *b, int dir, const char *name)
 	                    .epoch = f->point.epoch,
 	                    .mtime_s = st.st_mtime};
 	snprintf(s->name, sizeof(s->name), "%s", name);
-	s->owner = (struct owner){st.st_uid, st.st_gid, mode_of(b->guest, s, st.st_mode | S_IWUSR) & 07777};
+	/* Only its owner can read the snapshot of a file with an ACL. */
+	s->owner = owner_of(&st, mode_of(b->guest, s, st.st_mode | S_IWUSR), !(st.st_mode & 044));
 	return true;
 }
 
@@ -145,7 +154,7 @@ static void open_bases(struct backup *b)
 	int dir;
 
 	held_name(b->last->m.mark, b->last->name, b->old.name);
-	b->had_base = taken_read(b->guest, b->old.name, &t) && t.n > 0;
+	(void)taken_read(b->guest, b->old.name, &t);
 	dir = place_taken(b->guest, b->old.name);
 	for (unsigned i = 0; i < m->n; i++) {
 		bool is_there = false;
@@ -158,14 +167,15 @@ static void open_bases(struct backup *b)
 	shut(dir);
 }
 
+/* A directory whose files are all new may have a new guest, and then these are the old one's last backups. */
 static bool is_same_guest(const struct backup *b)
 {
-	bool is = b->had_base;
+	bool is = false;
 
 	for (unsigned i = 0; i < b->run->m.n; i++)
 		for (unsigned k = 0; k < b->last->m.n; k++)
 			is |= b->run->m.file[i].origin == b->last->m.file[k].origin;
-	return is;
+	return is && (!b->last->m.label[0] || strcmp(b->last->m.label, b->run->m.label) == 0);
 }
 
 /* Why file `i` cannot build on `before`; NULL: it can. */
@@ -217,6 +227,8 @@ static const char *why_new_chain(struct backup *b)
 	snprintf(m->since, sizeof(m->since), "%s", b->last->m.since);
 	if (b->last->fault || b->last != b->history.at[b->history.n - 2])
 		return "damaged";
+	if (strcmp(b->last->m.mark, m->mark) != 0)
+		return "other-job";
 	if (is_due(b))
 		return "interval";
 	for (unsigned i = 0; i < m->n; i++) {
@@ -280,7 +292,7 @@ static bool write_files(struct backup *b, int dir)
 	json_array_clear(m->lacks);
 	if (!lacks_of_proxmox(b->guest, dir, m))
 		return false;
-	lacks_of_directory(b->guest, m);
+	lacks_of_directory(b->guest, m->lacks);
 	for (unsigned i = 0; i < m->n; i++)
 		if (!write_export(b, dir, i) || !lacks_of_disk(&b->history, b->run, &m->file[i]))
 			return false;
@@ -315,18 +327,31 @@ static bool write_run(struct backup *b, const char *why_new)
 	return good;
 }
 
+/* At once, since the whole run that follows may not fit. */
+static bool distrust(struct backup *b)
+{
+	const int dir = dir_open(b->history.fd, b->run->m.chain);
+	const int rc = dir < 0 ? dir : plain_write(dir, DISTRUST_FILE, span_of(""));
+
+	shut(dir);
+	return rc == 0 || fail("cannot mark the chain %s as distrusted: %s",
+	                       shown(b->history.path, b->run->m.chain), err_text(rc));
+}
+
 /* A chain that fails the comparison is no ground to delete another, and is not built on. */
-static bool write_and_prove(struct backup *b, unsigned *from, unsigned *to)
+static bool write_and_prove(struct backup *b)
 {
 	int rc;
 
 	if (!write_run(b, why_new_chain(b)))
 		return false;
-	expire_plan(b->night, &b->history, b->row, from, to);
-	rc = *from < *to ? expire_compare(&b->history, b->new.fd, b->row) : 0;
+	rc = expire_plan(b->night, &b->history, b->row) ? expire_compare(&b->history, b->new.fd, b->row) : 0;
 	if (rc <= 0)
 		return rc == 0;
-	*to = *from;
+	for (unsigned i = 0; i < b->history.n; i++)
+		b->history.at[i]->expires = false;
+	if (b->run->parent && !distrust(b))
+		return false;
 	rc = dir_remove(b->history.fd, b->run->dir);
 	if (rc < 0)
 		return fail("cannot delete %s: %s", shown(b->history.path, b->run->dir), err_text(rc));
@@ -359,9 +384,23 @@ static void tell_faults(struct backup *b)
 	for (unsigned i = 0; i < h->n; i++)
 		if (h->at[i]->fault && !(h->at[i]->parent && h->at[i]->parent->fault))
 			row_warn(b->row, "%s%s", h->at[i]->fault,
-			         h->at[i]->is_absent
-			                 ? ""
+			         h->at[i]->is_absent ? ""
+			         : h->at[i]->is_distrusted
+			                 ? "; delete its runs, or let them expire"
 			                 : "; put it back, or delete that run and those that build on it");
+}
+
+/* The directory gets one at its first backup. It stays "" for a caller who may not set that. */
+static void read_label(const struct backup *b, const char *run, char out[MARK_BYTES])
+{
+	char label[MARK_BYTES];
+
+	mark_make(b->night->mark, run, label, sizeof(label));
+	if (fgetxattr(b->guest->fd, LABEL_XATTR, NULL, 0) < 0 && errno == ENODATA)
+		(void)fsetxattr(b->guest->fd, LABEL_XATTR, label, strlen(label), XATTR_CREATE);
+	memset(label, 0, sizeof(label));
+	if (fgetxattr(b->guest->fd, LABEL_XATTR, label, sizeof(label) - 1) > 0 && is_mark(label))
+		memcpy(out, label, sizeof(label));
 }
 
 static bool begin(struct backup *b, const char *source)
@@ -392,10 +431,12 @@ static bool begin(struct backup *b, const char *source)
 	m->source = admin_path(source);
 	m->lacks = json_array();
 	m->time_ms = b->night->time_ms;
-	m->owner = (struct owner){b->guest->st.st_uid, b->guest->st.st_gid, b->guest->st.st_mode & 07777};
+	m->owner = owner_of(&b->guest->st, b->guest->st.st_mode,
+	                    fgetxattr(b->guest->fd, "system.posix_acl_access", NULL, 0) > 0);
 	memcpy(m->run, name, sizeof(name));
 	memcpy(m->since, name, sizeof(name));
 	memcpy(m->mark, b->night->mark, sizeof(m->mark));
+	read_label(b, name, m->label);
 	return guest_release_files(b->guest, m->mark, b->last ? b->last->name : NULL);
 }
 
@@ -416,7 +457,7 @@ static void tell_result(struct backup *b)
 			json_array_append_new(json_object_get(b->row, "former"), json_string(h->at[i]->name));
 }
 
-static void finish(struct backup *b, unsigned from, unsigned to)
+static void finish(struct backup *b)
 {
 	const struct manifest *m = &b->run->m;
 
@@ -424,7 +465,7 @@ static void finish(struct backup *b, unsigned from, unsigned to)
 	if (!guest_release(b->guest, m->mark, m->run) ||
 	    (b->last && strcmp(b->last->m.mark, m->mark) != 0 && !held_remove(b->guest, b->old.name)))
 		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
-	if (!expire_delete(b->night, &b->history, from, to, b->row))
+	if (!expire_delete(b->night, &b->history, b->row))
 		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
 }
 
@@ -446,16 +487,15 @@ json_t *guest_back_up(const struct night *n, const struct place *guest)
 	char *source = ctl_datastore_path(guest->dir);
 	struct backup b = {
 		.night = n, .guest = guest, .history.fd = -1, .row = guest_row(name, source, "failed")};
-	unsigned from = 0, to = 0;
 	bool good = strncmp(name, OWN_PREFIX, strlen(OWN_PREFIX)) != 0 ||
 	            fail("%s has a name that a target needs for itself; rename it", shown(guest->dir, NULL));
 
 	good = good && history_load(n->target, name, &b.history) && begin(&b, source) && take(&b) &&
-	       write_and_prove(&b, &from, &to) && commit(&b);
+	       write_and_prove(&b) && commit(&b);
 	shot_close(&b.old);
 	shot_close(&b.new);
 	if (good) {
-		finish(&b, from, to);
+		finish(&b);
 	} else {
 		json_object_set_new(b.row, "why", admin_path(last_failure()));
 		give_up(&b);

@@ -103,6 +103,13 @@ static char *parent_fault(const struct history *h, const struct run *r)
 	return run_fault(h, r, NULL, why);
 }
 
+char *run_distrust(const struct history *h, const struct run *r)
+{
+	while (r->parent && r->parent->is_distrusted)
+		r = r->parent;
+	return run_fault(h, r, DISTRUST_FILE, "marks a chain that has failed the comparison with its snapshot");
+}
+
 static void load_run(struct history *h, struct run *r)
 {
 	const int dir = h->fd < 0 ? h->fd : dir_open(h->fd, r->dir);
@@ -112,6 +119,11 @@ static void load_run(struct history *h, struct run *r)
 	for (unsigned i = 0; r->is_known && h->at[i] != r; i++)
 		if (strcmp(h->at[i]->name, r->m.parent) == 0)
 			r->parent = h->at[i];
+	r->is_distrusted =
+		r->parent ? r->parent->is_distrusted
+			  : r->is_known && faccessat(dir, DISTRUST_FILE, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+	if (!r->fault && r->is_distrusted && !r->parent)
+		r->fault = run_distrust(h, r);
 	if (!r->fault)
 		r->fault = files_fault(h, r, dir);
 	if (!r->fault)

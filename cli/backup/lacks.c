@@ -8,7 +8,7 @@
 #define HEADER_BYTES 65536u
 #define PROXMOX_DISK "^(ide|sata|scsi|virtio|efidisk|tpmstate|rootfs|mp|unused)[0-9]*: *"
 
-PRINTF(2, 3) static void lack(struct manifest *m, const char *fmt, ...)
+PRINTF(2, 3) static void lack(json_t *lacks, const char *fmt, ...)
 {
 	char text[2048];
 	va_list ap;
@@ -16,12 +16,18 @@ PRINTF(2, 3) static void lack(struct manifest *m, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	if (json_array_size(m->lacks) <= LACKS_MAX)
-		json_array_append_new(m->lacks,
-		                      admin_path(json_array_size(m->lacks) < LACKS_MAX ? text : "more"));
+	if (json_array_size(lacks) <= LACKS_MAX)
+		json_array_append_new(lacks, admin_path(json_array_size(lacks) < LACKS_MAX ? text : "more"));
 }
 
-void lacks_of_directory(const struct place *guest, struct manifest *m)
+const char *lacks_kind(const struct dirent *e)
+{
+	return e->d_type == DT_DIR   ? "a directory"
+	       : e->d_type == DT_LNK ? "a symbolic link"
+	                             : "not a regular file";
+}
+
+void lacks_of_directory(const struct place *guest, json_t *lacks)
 {
 	struct names names;
 
@@ -30,10 +36,7 @@ void lacks_of_directory(const struct place *guest, struct manifest *m)
 			const struct dirent *e = names.entry[i];
 
 			if (e->d_type != DT_REG && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
-				lack(m, "%s, which is %s", shown(e->d_name, NULL),
-				     e->d_type == DT_DIR   ? "a directory"
-				     : e->d_type == DT_LNK ? "a symbolic link"
-				                           : "not a regular file");
+				lack(lacks, "%s, which is %s", shown(e->d_name, NULL), lacks_kind(e));
 		}
 	names_free(&names);
 }
@@ -44,8 +47,8 @@ static void lack_named(struct manifest *m, const struct saved *s, const char *ki
 	const char *beside = name->text + (strncmp(name->text, "./", 2) == 0 ? 2 : 0);
 
 	if (name->is_there && !manifest_file(m, beside))
-		lack(m, "the %s file \"%s\" of %s, unless that is a raw disk", kind, shown(name->text, NULL),
-		     shown(s->name, NULL));
+		lack(m->lacks, "the %s file \"%s\" of %s, unless that is a raw disk", kind,
+		     shown(name->text, NULL), shown(s->name, NULL));
 }
 
 /* From the backup, so that nothing is read of a disk that has not changed. */
@@ -92,7 +95,7 @@ static void look_at_disk(struct manifest *m, const json_t *storages, const char 
 	char *volume = mem_printf("%.*s", (int)strcspn(begin, ","), begin);
 
 	if (!strstr(value, "media=cdrom") && !is_here(m, storages, volume))
-		lack(m, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
+		lack(m->lacks, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
 	mem_free(volume);
 }
 
@@ -105,7 +108,7 @@ static void look_at_config(struct manifest *m, struct span text)
 	regex_t disk;
 
 	if (!*lines)
-		lack(m, "a configuration that can be read: the saved one is damaged");
+		lack(m->lacks, "a configuration that can be read: the saved one is damaged");
 	CHECK(regcomp(&disk, PROXMOX_DISK, REG_EXTENDED) == 0);
 	for (char *line = strtok_r(lines, "\n", &rest); line && *line != '[';
 	     line = strtok_r(NULL, "\n", &rest))
@@ -125,9 +128,10 @@ static int read_config(const struct place *guest, const char *vmid, struct span 
 	int rc = dir == -EACCES ? dir : -ENOTDIR;
 	struct stat st;
 
-	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_dev == guest->st.st_dev && st.st_uid == 0 &&
-	    !(st.st_mode & 077) && faccessat(dir, "cluster", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-		rc = plain_read(dir, name, CONFIG_BYTES_MAX, out);
+	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_dev == guest->st.st_dev &&
+	    faccessat(dir, "cluster", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		rc = st.st_uid == 0 && !(st.st_mode & 077) ? plain_read(dir, name, CONFIG_BYTES_MAX, out)
+		                                           : -EPERM;
 	else if (dir < 0 && dir != -ENOENT && dir != -ELOOP)
 		rc = dir;
 	mem_free(name);
@@ -143,9 +147,13 @@ bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m
 	int rc = vmid[strspn(vmid, "0123456789")] ? -ENOTDIR : read_config(guest, vmid, &text);
 
 	if (rc == -ENOENT || rc == -EACCES)
-		lack(m, "its configuration of Proxmox VE, %s",
+		lack(m->lacks, "its configuration of Proxmox VE, %s",
 		     rc == -ENOENT ? "which no node has saved" : "which only root can read");
-	if (rc == -ENOENT || rc == -EACCES || rc == -ENOTDIR)
+	if (rc == -EPERM)
+		lack(m->lacks,
+		     "its configuration of Proxmox VE, since the storage's directory \"guests\" is not "
+		     "root's with mode 0700");
+	if (rc == -ENOENT || rc == -EACCES || rc == -EPERM || rc == -ENOTDIR)
 		return true;
 	if (rc == 0)
 		rc = plain_write(run_dir, CONFIG_FILE, text);

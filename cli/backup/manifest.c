@@ -139,6 +139,7 @@ char *manifest_print(const struct manifest *m)
 	                      m->since, "mark", m->mark, "lacks", m->lacks);
 	char *text;
 
+	admin_put_text(o, "label", m->label);
 	admin_put(o, "time_ms", m->time_ms);
 	admin_put(o, "chain_ms", m->chain_ms);
 	put_owner(o, &m->owner);
@@ -232,6 +233,8 @@ static const char *take_manifest(const json_t *o, struct manifest *m)
 	m->lacks = json_incref(json_object_get(o, "lacks"));
 	m->has_config = config != NULL;
 	snprintf(m->mark, sizeof(m->mark), "%s", ctl_text(o, "mark"));
+	if (is_mark(ctl_text(o, "label")))
+		memcpy(m->label, ctl_text(o, "label"), sizeof(m->label));
 	if (!take_runs(o, m))
 		return "does not name an earlier run as its parent, or has another wrong name of a run";
 	if (!json_is_string(m->guest) || !json_is_string(m->source) || !json_is_array(m->lacks) ||

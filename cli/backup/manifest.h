@@ -37,6 +37,7 @@ struct manifest {
 	char chain[RUN_NAME_BYTES]; /* the first run of its chain */
 	char since[RUN_NAME_BYTES]; /* the first run of this guest; an earlier one may have had the name */
 	char mark[MARK_BYTES];
+	char label[MARK_BYTES]; /* of its directory, since other clusters have the same inode numbers; or "" */
 	uint64_t time_ms, chain_ms;
 	struct owner owner; /* of the directory */
 	unsigned n;

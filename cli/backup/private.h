@@ -10,6 +10,7 @@
 #define INDEX_FILE OWN_PREFIX "json"
 #define MANIFEST_FILE "manifest.json"
 #define CONFIG_FILE "proxmox.json"
+#define DISTRUST_FILE "distrusted" /* in the first run of a chain that has failed the comparison */
 #define EXPORT_ENDING ".qcow2"
 #define PART_ENDING ".part"
 #define CONFIG_BYTES_MAX (16u << 20)
@@ -70,6 +71,8 @@ struct run {
 	char dir[RUN_NAME_BYTES + sizeof(PART_ENDING)];
 	bool is_absent; /* only the index knows it */
 	bool is_known;  /* `m` is its manifest */
+	bool is_distrusted;
+	bool expires; /* by expire_plan() */
 	struct manifest m;
 	const struct run *parent;
 	char *fault; /* by manifests and the sizes of files, also those of its parents */
@@ -91,6 +94,7 @@ const struct run *history_last_known(const struct history *h);
 void history_note(const struct history *h, bool is_gone); /* its present runs, in the index in memory */
 char *run_fault(const struct history *h, const struct run *r, const char *file, const char *why);
 char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted);
+char *run_distrust(const struct history *h, const struct run *r); /* the fault of one that is_distrusted */
 char *export_name(const struct saved *s); /* mem_free() both */
 char *backing_name(const struct run *r, const struct saved *s); /* NULL: it is whole */
 
@@ -156,16 +160,17 @@ json_t *guest_back_up(const struct night *n, const struct place *guest);
 json_t *guest_row(const char *name, const char *source, const char *state);
 PRINTF(2, 3) void row_warn(json_t *row, const char *fmt, ...); /* also prints it */
 
-void lacks_of_directory(const struct place *guest, struct manifest *m);
+void lacks_of_directory(const struct place *guest, json_t *lacks);
+const char *lacks_kind(const struct dirent *e); /* "a directory", and so on */
 bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s); /* once it is exported */
 /* Copies the saved configuration, if it is a guest of Proxmox VE, and notes its disks elsewhere. */
 bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m);
 
-/* These three take a history that ends with this night's run. [*from, *to) are the runs that may go. */
-void expire_plan(const struct night *n, const struct history *h, json_t *row, unsigned *from, unsigned *to);
+/* These three take a history that ends with this night's run. */
+bool expire_plan(const struct night *n, struct history *h, json_t *row); /* true: some run may go */
 /* 1: the last run differs from its snapshot, whose files are `fd`, or is damaged. Says why unless it is 0. */
 MUST_CHECK int expire_compare(const struct history *h, const int *fd, json_t *row);
-bool expire_delete(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row);
+bool expire_delete(const struct night *n, struct history *h, json_t *row);
 
 /* --- jobs.c: this machine's nightly jobs, and their records in the cluster --- */
 

@@ -46,15 +46,19 @@ static bool is_free(struct restore *r)
 {
 	struct names names;
 	const int rc = names_read(r->dir, &names);
-	bool is = rc == 0 || fail("%s: %s", shown(r->path, NULL), err_text(rc));
+	bool is = rc == 0 || fail("%s: %s", shown(r->path, NULL), err_text(rc)), has_stage = false;
 
+	for (unsigned i = 0; i < names.n; i++)
+		has_stage |= strcmp(names.entry[i]->d_name, STAGE) == 0;
 	r->is_new &= names.n == 0; /* else somebody has put another directory there, which keeps its owner */
 	for (unsigned i = 0; is && i < names.n; i++) {
 		const char *name = names.entry[i]->d_name;
 
 		if (manifest_file(&r->run->m, name) || (r->config && strcmp(name, r->config) == 0))
-			is = fail("nothing is restored, since %s exists; choose another directory",
-			          shown(r->path, name));
+			is = fail("nothing is restored, since %s exists; choose another directory%s",
+			          shown(r->path, name),
+			          has_stage ? ", or delete the files that an interrupted restore has put there"
+			                    : "");
 	}
 	names_free(&names);
 	return is;
@@ -272,6 +276,15 @@ static void restore_guest(void *ctx, const struct history *h)
 	}
 	if (!r->run->is_known) {
 		refuse(mem_printf("%s", r->run->fault));
+		return;
+	}
+	if (r->run->is_distrusted) {
+		char *fault = run_distrust(h, r->run);
+
+		fail("nothing is restored: %s; take another run, or move that file away to get what may be "
+		     "wrong bytes",
+		     fault);
+		mem_free(fault);
 		return;
 	}
 	if (r->run->m.has_config)

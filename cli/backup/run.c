@@ -20,7 +20,8 @@ static const char *chain_words(const json_t *row)
 	static const char *const words[][2] = {
 		{"first", "its first backup"},
 		{"interval", "a new chain, as is due"},
-		{"replaced", "a new chain, since all its files are new"},
+		{"replaced", "a new chain, since all its files have new names"},
+		{"other-job", "a new chain, since the last is another job's"},
 		{"damaged", "a new chain, since the last is damaged"},
 		{"no-snapshot", "a new chain, since the last run's snapshot is gone"},
 		{"catalog-restored", "a new chain, since the catalog was restored"},
@@ -47,7 +48,7 @@ static void print_runs(const json_t *row, const char *key, const char *words)
 /* Takes over the row. */
 static void add_row(struct job *j, json_t *row)
 {
-	const json_t *lack;
+	const json_t *lack, *spared;
 	size_t i;
 
 	json_array_append_new(j->rows, row);
@@ -60,6 +61,9 @@ static void add_row(struct job *j, json_t *row)
 		printf("%s: %s has %s of data: %s\n", shown(ctl_text(row, "guest"), NULL), ctl_text(row, "run"),
 		       ctl_size_text(ctl_number(row, "data_bytes")), chain_words(row));
 	print_runs(row, "deleted", "deleted");
+	json_array_foreach(json_object_get(row, "spared"), i, spared)
+		printf("%s: the chain %s stays until you delete it: it %s\n",
+		       shown(ctl_text(row, "guest"), NULL), ctl_text(spared, "chain"), ctl_text(spared, "why"));
 	print_runs(row, "former",
 	           ctl_is(row, "state", "gone")
 	                   ? "it is gone, and its backups stay until you delete them"
@@ -69,13 +73,15 @@ static void add_row(struct job *j, json_t *row)
 
 /* --- guests that are gone --- */
 
+/* Of that guest, or of any if it is NULL. */
 static bool has_row(const struct job *j, const char *guest)
 {
 	const json_t *row;
 	size_t i;
 
 	json_array_foreach(j->rows, i, row)
-		if (is_text_of(json_object_get(row, "guest"), guest))
+		if (!ctl_is(row, "state", "skipped") &&
+		    (!guest || is_text_of(json_object_get(row, "guest"), guest)))
 			return true;
 	return false;
 }
@@ -145,13 +151,52 @@ static void sweep(const struct target *t)
 	guests_free(guests);
 }
 
+/* For an entry of --each that is no guest, and may yet be or have somebody's disk. Takes over `lacks`. */
+static void add_skipped(struct job *j, const char *name, json_t *lacks)
+{
+	char *path = mem_printf("%s/%s", j->source.dir, name), *source = ctl_datastore_path(path);
+	json_t *row = guest_row(name, source, "skipped");
+
+	json_object_set_new(row, "lacks", lacks);
+	if (json_array_size(lacks) > 0)
+		add_row(j, row);
+	else
+		json_decref(row);
+	mem_free(source);
+	mem_free(path);
+}
+
+static void skip_loose_entries(struct job *j)
+{
+	struct names names;
+	const int rc = names_read(j->source.fd, &names);
+
+	for (unsigned i = 0; rc == 0 && i < names.n; i++) {
+		const struct dirent *e = names.entry[i];
+
+		if (e->d_type != DT_DIR && e->d_name[0] != '.')
+			add_skipped(j, e->d_name,
+			            json_pack("[s+]", "everything, since it is ",
+			                      e->d_type == DT_REG ? "a file outside the guests' directories"
+			                                          : lacks_kind(e)));
+	}
+	names_free(&names);
+}
+
 /* The last snapshot of deleted disks would hold all their space. */
 static void back_up(struct job *j, const struct place *guest)
 {
-	if (guest_has_files(guest))
+	if (guest_has_files(guest)) {
 		add_row(j, guest_back_up(&j->night, guest));
-	else
-		(void)guest_release(guest, j->night.mark, NULL);
+		return;
+	}
+	(void)guest_release(guest, j->night.mark, NULL);
+	if (j->settings.each) {
+		json_t *lacks = json_array();
+
+		lacks_of_directory(guest, lacks);
+		add_skipped(j, strrchr(guest->dir, '/') + 1, lacks);
+	}
 }
 
 static void add_unopened(struct job *j, const struct place *guest, int rc)
@@ -170,9 +215,7 @@ static bool back_up_each(struct job *j)
 	struct names names;
 	const bool good = guests_read(&j->source, &names);
 
-	if (good && guest_has_files(&j->source))
-		fail("notice: the files in %s itself are left out; give each guest a directory",
-		     shown(j->source.dir, NULL));
+	skip_loose_entries(j);
 	for (unsigned i = 0; good && i < names.n; i++) {
 		struct place guest;
 		const int rc = guest_open(&j->source, names.entry[i]->d_name, &guest);
@@ -236,7 +279,7 @@ static bool run_guests(struct job *j, bool *mended)
 		back_up(j, &j->source);
 	else if (!back_up_each(j))
 		return false;
-	has_any = json_array_size(j->rows) > 0;
+	has_any = has_row(j, NULL);
 	if (!note_gone(j))
 		return false;
 	return has_any ||

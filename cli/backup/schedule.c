@@ -199,6 +199,14 @@ static bool end_record(const char *dir, const char *machine, bool had_job)
 	return good;
 }
 
+static bool consent(const struct ctl *c, const char *given)
+{
+	fprintf(c->json ? stderr : stdout,
+	        "This ends the nightly backups of %s, and deletes the job's snapshots for good. The backups stay.\n",
+	        shown(given, NULL));
+	return ctl_confirm(c);
+}
+
 static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 {
 	json_t *jobs = is_root() ? jobs_load(c) : NULL, *job, *ended;
@@ -209,6 +217,10 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 
 	if (!jobs)
 		return CTL_FAILED;
+	if (!consent(c, given)) {
+		json_decref(jobs);
+		return CTL_DEGRADED;
+	}
 	shut(path_open(given, &real));
 	job = jobs_find(jobs, real, &index);
 	job = job && (!machine || ctl_is(job, "machine", machine)) ? json_incref(job) : NULL;
@@ -256,13 +268,13 @@ const struct command command_backup_unschedule = {
 	.words = "backup unschedule",
 	.operands = "PATH",
 	.summary = "end that",
-	.help = "usage: distcloud backup unschedule [--machine NAME] PATH\n\n"
+	.help = "usage: distcloud backup unschedule [--machine NAME] [--yes] PATH\n\n"
 		"Ends this machine's job for PATH and its warnings, and deletes the snapshots that it\n"
 		"keeps for its next run. The backups stay. With --machine it does that for a machine that is\n"
-		"gone; if that one returns, its job goes on.\n",
+		"gone; if that one returns, its job goes on. It asks first, unless --yes is given.\n",
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_machine),
+	.options = OPTIONS(&option_machine, &option_yes),
 	.flags = COMMAND_LOCAL,
 	.run = run_unschedule,
 };

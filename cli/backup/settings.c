@@ -70,14 +70,13 @@ bool source_enter(const char *given, bool each, struct place *out)
 
 	*out = (struct place){.given = given};
 	out->fd = path_open(given, &out->dir);
+	if (out->fd == -ENOENT)
+		return fail_path(given, out->fd);
 	if (out->fd < 0)
 		return fail("%s: %s%s", shown(given, NULL), path_why(out->fd),
 		            out->fd == -ENOTDIR ? "; a backup takes a guest's directory" : "");
 	if (!ctl_is_on_mount(out->dir))
-		return fail(
-			"%s is not on a FUSE mount of a datastore; run this on a machine that has one, with a "
-			"path below it",
-			shown(given, NULL));
+		return fail_path(given, 0);
 	rc = fstat(out->fd, &out->st) < 0 ? -errno : call_level(out->fd);
 	if (rc < 0)
 		return fail("no backup of %s: %s", shown(given, NULL), call_why(rc));

@@ -59,8 +59,7 @@ void shut(int fd)
 
 /* --- places --- */
 
-/* For a path that is not there, or with rc 0 on no mount. It may be one as status prints it. */
-static bool fail_path(const char *given, int rc)
+bool fail_path(const char *given, int rc)
 {
 	char *here = ctl_path_on_mount(given);
 	const char *why = rc ? err_text(rc) : " is not on a FUSE mount of a datastore";

@@ -159,7 +159,7 @@ def backups(_reader, first, second, _third):
                 "every night, by distcloud-backup.timer")
     wait_for("the timer's result", lambda: first.json("status")["guest_backups"]["list"][0]["state"] == "ok", 240, 1)
     second.run("distcloud backup restore /srv/backup kept --to /srv/back; cmp /srv/back/disk /datastore/kept/disk; "
-               "distcloud backup unschedule /datastore/kept; rm -r /srv/back /srv/backup; ! ls -d /etc/systemd/system/distcloud-backup*")
+               "distcloud backup unschedule --yes /datastore/kept; rm -r /srv/back /srv/backup; ! ls -d /etc/systemd/system/distcloud-backup*")
     expect("distcloud-backup.timer" not in timers(second), "the timer stays")
 
 

@@ -77,7 +77,8 @@ class Month:
         self.guests[guest] = [self.new_disk(guest)]
 
     def day(self, night):
-        guest = self.random.choice(sorted(self.guests))
+        several = [g for g in sorted(self.guests) if g in self.saved and len(self.model[max(self.saved[g].values())][g]) > 1]
+        guest = self.random.choice(several if night % 8 == 7 and several else sorted(self.guests))
         disks, place = self.guests[guest], f"{self.top}/{guest}"
         if night % 7 == 2:
             self.add()
@@ -85,7 +86,7 @@ class Month:
             shutil.rmtree(place)
             self.gone[guest] = self.kept.get(guest, [])
             del self.guests[guest]
-        elif night % 8 == 3:
+        elif night % 8 == 3 or night % 8 == 7 and not several:     # with all files new it would be a new guest
             disks.append(self.new_disk(guest))
         elif night % 8 == 7:
             os.unlink(disks[0].at())
@@ -126,7 +127,7 @@ class Month:
             guest, read = row["guest"], read_of(row["guest"])
             self.chains_deleted += bool(row["deleted"])
             expect(f"it compares before it deletes: {row}", row["compared"] == bool(row["deleted"]))
-            expect(f"a chain begins for a reason: {row}", row["new_chain"] in (None, "first", "interval", "replaced"))
+            expect(f"a chain begins for a reason: {row}", row["new_chain"] in (None, "first", "interval"))
             expect(f"strace sees what it reads: {read}, {row}", read >= row["data_bytes"] - PAGE * len(self.guests[guest]))
             if not row["new_chain"] and not row["compared"]:
                 changed = sum(disk.bytes_changed_after(max(self.saved[guest].values())) for disk in self.guests[guest])

@@ -5,6 +5,7 @@ usage: backups.py BINDIR DIRECTORY [PART...]
 
 PART:  daily      all guests, their changes, retention, a deleted guest, owners and modes; the default. It ends the cluster
        damage     changed bytes, missing files, forged manifests and headers; a chain that differs from its snapshot
+       spared     retention spares the last copy of a deleted disk, and the chains of other jobs and clusters
        places     links of users, a user's own backups, and targets that are unmounted, full or on the datastore
        kills      a run that deletes a chain is killed before each of its steps
        lacks      Proxmox VE's configuration, and what a backup does not have
@@ -20,6 +21,7 @@ import os
 import shutil
 import socket
 import stat
+import struct
 import sys
 import time
 
@@ -224,10 +226,15 @@ def goes_on(cluster, week):
     expect(f"nothing goes, and a new chain begins: {row}", (row["deleted"], row["new_chain"]) == ([], "damaged"))
     restores(cluster, week.target, "g", row["run"], content(week.disk))
 
+    found = [d["run"] for d in backup(cluster, "verify", week.target, well=2, says="failed the comparison")["damaged"]]
+    expect(f"the chain stays distrusted: {found}", found == week.runs)
+    backup(cluster, "restore", week.target, "g", week.runs[1], "--to", f"{cluster.root}/wrong", well=2, says="failed the comparison")
+    expect("and does not count as kept", week.night("--keep", 3, well=1, says="failed the comparison")["deleted"] == [])
+
     write(notes := f"{older}/notes", b"somebody's")
     expect("nor does a chain with another's file", week.night("--keep", 1, well=1, says="no part of the backup")["deleted"] == [])
     os.rename(notes, f"{week.target}/g/notes")
-    row = week.night("--keep", 1)
+    row = week.night("--keep", 1, well=1, says="let them expire")
     expect(f"but without it: {row}", len(row["deleted"]) == 4 and os.path.exists(f"{week.target}/g/notes"))
     os.unlink(f"{week.target}/g/{row['run']}/disk.qcow2")
     expect("a lost file begins a chain", week.night("--keep", 2, well=1, says="disk.qcow2 is missing")["new_chain"] == "damaged")
@@ -254,6 +261,35 @@ def damage(cluster):
     goes_on(cluster, week)
 
 
+# --- spared ---
+
+def spared(cluster):
+    disk, small, target = Image(cluster, "/spared/g/disk", MIB), Image(cluster, "/spared/g/vm.xml", 701), new_target(cluster, "spared")
+    guest, had = os.path.dirname(disk.at()), content(disk, small)
+
+    def night(**kw):
+        return backup(cluster, "run", guest, "--to", target, "--keep", 1, *NEW_CHAIN, **kw)[0]
+
+    last = night()["run"]
+    os.unlink(disk.at())
+    rows = [night(), night()]
+    expect(f"the last copy of a disk stays, and later chains go: {rows}",
+           (rows[1]["spared"], rows[1]["deleted"]) == ([{"chain": last, "why": "has the last copy of disk"}], [rows[0]["run"]]))
+    restores(cluster, target, "g", last, had)
+
+    other = night(before=["unshare", "--uts", "sh", "-c", 'hostname other && exec "$@"', "-"])
+    expect(f"another machine deletes none of these: {other}", (other["new_chain"], other["deleted"]) == ("other-job", []))
+    row = night()
+    expect(f"nor this one any of those: {row}", (row["deleted"], [s["chain"] for s in row["spared"]]) == ([rows[1]["run"]], [last, other["run"]]))
+
+    for what, change in (("a new guest in the same directory", lambda: (os.unlink(small.at()), Image(cluster, small.path, 701))),
+                         ("the same inode numbers in another cluster", lambda: os.removexattr(guest, "user.distcloud.backup-label"))):
+        before = runs(cluster, target, "g")
+        change()
+        row = night()
+        expect(f"{what}: the old backups stay: {row}", (row["new_chain"], row["deleted"], row["former"]) == ("first", [], before))
+
+
 # --- places ---
 
 def links(cluster):
@@ -261,12 +297,18 @@ def links(cluster):
     home, target, outside = on_mount(cluster, "/home"), new_target(cluster, "links"), new_target(cluster, "outside")
     odd = os.fsdecode(b"a\x1b[2J:\xff\n")
     write(f"{home}/g/{odd}", b"odd")
+    for path in ("/home/loose.raw", "/home/tenant/web/disk"):
+        Image(cluster, path, PAGE)
+    os.mkdir(f"{home}/empty")
     os.chown(home, USER, USER)
     for name, to in (("other", os.path.dirname(secret.at())), ("g/key", secret.at()), ("out", outside)):
         os.symlink(to, f"{home}/{name}")
     rows = backup(cluster, "run", home, "--each", "--to", target)
-    expect(f"links are named, and not followed: {rows}", [(r["guest"], r["lacks"]) for r in rows] == [("g", ["key, which is a symbolic link"])])
-    restores(cluster, target, "g", rows[0]["run"], {**content(disk), odd: b"odd"}, by_qemu=False)
+    expect(f"links are named, and not followed: {rows}", [(r["guest"], r["state"], r["lacks"]) for r in rows] == [
+        ("loose.raw", "skipped", ["everything, since it is a file outside the guests' directories"]),
+        *((name, "skipped", ["everything, since it is a symbolic link"]) for name in ("other", "out")),
+        ("g", "saved", ["key, which is a symbolic link"]), ("tenant", "skipped", ["web, which is a directory"])])
+    restores(cluster, target, "g", by_guest(rows)["g"]["run"], {**content(disk), odd: b"odd"}, by_qemu=False)
     expect("names stay text", "\x1b" not in backup(cluster, "run", home, "--each", "--to", target, text=True))
     for words in (("run", f"{home}/other", "--to", target), ("run", f"{home}/g", "--to", f"{home}/out"),
                   ("restore", target, "g", "--to", f"{home}/out"), ("restore", target, "g", "--to", f"{home}/out/new")):
@@ -279,6 +321,9 @@ def links(cluster):
         os.symlink(outside if "part" in name else f"{outside}/disk", f"{place}/{name}")
         backup(cluster, "restore", target, "g", "--to", place, well=2, says=says)
         os.unlink(f"{place}/{name}")
+    os.mkdir(f"{place}/.restore.part", 0o700)
+    write(f"{place}/disk", b"")
+    backup(cluster, "restore", target, "g", "--to", place, well=2, says="an interrupted restore")
     os.symlink(outside, f"{target}/secret")
     backup(cluster, "run", os.path.dirname(secret.at()), "--to", target, well=2, says="Not a directory")
     os.symlink(f"{outside}/index", f"{target}/{INDEX}.part")
@@ -295,6 +340,7 @@ def targets(cluster):
     backup(cluster, "run", guest, "--to", on_mount(cluster, "/targets", 1), well=2, says="is on the datastore")
     backup(cluster, "run", guest, "--to", f"{target}/none", well=2, says="mount it, or make that directory")
     backup(cluster, "run", cluster.root, "--to", target, well=2, says="not on a FUSE mount")
+    backup(cluster, "run", "/targets/g", "--to", target, well=2, says="within the datastore, write")
     backup(cluster, "run", os.path.dirname(guest), "--to", new_target(cluster, "unused"), well=2, says="add --each")
     backup(cluster, "list", target, well=2, says="has no backups")
     write(fstab := f"{cluster.root}/fstab", f"tmpfs {target}/ tmpfs noauto 0 0\n".encode())
@@ -335,7 +381,19 @@ def users(cluster):
     backup(cluster, "list", target, well=1, says="Permission denied", user=USER + 2)
 
 
+def acls(cluster):
+    disk, target, back = Image(cluster, "/acls/disk", PAGE), new_target(cluster, "acls"), f"{cluster.root}/acls-back"
+    for path, rights in ((disk.at(), 6), (os.path.dirname(disk.at()), 7)):     # the owner, USER, the group, the mask, others
+        entries = ((1, rights, -1), (2, rights, USER), (4, 0, -1), (16, rights, -1), (32, 0, -1))
+        os.setxattr(path, "system.posix_acl_access", struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in entries))
+    backup(cluster, "run", os.path.dirname(disk.at()), "--to", target)
+    backup(cluster, "restore", target, "acls", "--to", back)
+    found = [stat.S_IMODE(os.stat(path).st_mode) for path in (back, f"{back}/disk")]
+    expect(f"the group does not get the mask of an ACL: {found}", found == [0o700, 0o600])
+
+
 def places(cluster):
+    acls(cluster)
     links(cluster)
     users(cluster)
     targets(cluster)
@@ -401,7 +459,7 @@ def lacks(cluster):
     patch(copy := f"{target}/101/{rows['101']['run']}/proxmox.json", 5, b"?")
     backup(cluster, "verify", target, well=2, says=copy)
     os.chown(f"{storage}/guests", USER, USER)
-    (row,) = backup(cluster, "run", f"{storage}/images/101", "--to", target)
+    (row,) = backup(cluster, "run", f"{storage}/images/101", "--to", target, says="is not root's with mode 0700")
     expect("one that a user could have written is not taken", not os.path.exists(f"{target}/101/{row['run']}/proxmox.json"))
 
 
@@ -440,25 +498,29 @@ def jobs(cluster):
     os.chmod(os.path.dirname(top), 0o777)
     run(["python3", "-c", "import os, sys; os.removexattr(*sys.argv[1:])", os.path.dirname(top), name], well=(1,), user=USER)
     os.chmod(os.path.dirname(top), 0o755)
-    backup(cluster, "unschedule", top, well=2, says="only root", user=USER)
+    backup(cluster, "unschedule", "--yes", top, well=2, says="only root", user=USER)
     warns(cluster, "guest-backup-failed")
-    os.mkdir(f"{top}/g/below")
-    backup(cluster, "run", top)
-    warns(cluster, "guest-backup-incomplete")
-    os.rmdir(f"{top}/g/below")
+    backup(cluster, "unschedule", top, well=1, says="add --yes")
+    for below in ("g/below", "tenant/web"):
+        os.makedirs(f"{top}/{below}")
+        backup(cluster, "run", top)
+        warns(cluster, "guest-backup-incomplete")
+        os.rmdir(f"{top}/{below}")
+        backup(cluster, "run", top)
+        warns(cluster)
     backup(cluster, "run", top, "--to", target, ahead="-37h")
     expect("a stopped job holds a snapshot", "no result for 37 h, and its snapshots grow" in str(warns(cluster, "guest-backup-stopped")["warnings"]))
 
     os.rename(f"{cluster.root}/backups.json", f"{cluster.root}/lost.json")      # with its machine
-    backup(cluster, "unschedule", top, "--machine", "other", well=2, says="other has no job")
-    backup(cluster, "unschedule", on_mount(cluster, "/jobs", 2), "--machine", host)
+    backup(cluster, "unschedule", "--yes", top, "--machine", "other", well=2, says="other has no job")
+    backup(cluster, "unschedule", "--yes", on_mount(cluster, "/jobs", 2), "--machine", host)
     expect("the record goes, and its snapshot", "guest_backups" not in warns(cluster) and len(held(f"{top}/g")) == 1)
     backup(cluster, *schedule, well=1)
     restores(cluster, target, "g", backup(cluster, "run")[0]["run"], content(disk))
     shutil.rmtree(top)
     backup(cluster, "run", well=2, says="No such file")
     warns(cluster, "guest-backup-failed")
-    backup(cluster, "unschedule", top)
+    backup(cluster, "unschedule", "--yes", top)
     expect("the job goes", "guest_backups" not in warns(cluster) and not os.path.exists(f"{cluster.root}/backups.json"))
 
 
@@ -470,7 +532,7 @@ def member(cluster):
     backup(cluster, "run", ahead="-37h")
     expect("administrators see its job", "backup of /geo by" in str(warns(cluster, "guest-backup-stopped")["warnings"]))
     os.unlink(f"{cluster.root}/backups.json")
-    backup(cluster, "unschedule", on_mount(cluster, "/geo"), "--machine", host)
+    backup(cluster, "unschedule", "--yes", on_mount(cluster, "/geo"), "--machine", host)
     expect("and can end it", "guest_backups" not in warns(cluster) and not held(os.path.dirname(disk.at())))
 
 
@@ -509,7 +571,7 @@ def partition(cluster):
     expect(f"both chains go on: {rows}", [row["new_chain"] for row in rows.values()] == [None, None])
     expect("it has met no error", writer.stop())
     expect("nothing is left over", len(os.listdir(on_mount(cluster, "/cut/a/.snapshots"))) == 1)
-    backup(cluster, "unschedule", words[1])
+    backup(cluster, "unschedule", "--yes", words[1])
 
 
 # --- losses ---
@@ -554,7 +616,7 @@ def losses(cluster):
     begins(None)
 
 
-PARTS = {part.__name__: part for part in (daily, damage, places, kills, lacks, jobs, member, partition, losses)}
+PARTS = {part.__name__: part for part in (daily, damage, spared, places, kills, lacks, jobs, member, partition, losses)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
