@@ -39,7 +39,7 @@ static bool has_only_its_own(const struct history *h, const struct run *r, json_
 	return has;
 }
 
-/* The first run of the chain that has the oldest of those to keep. Damaged runs and other jobs' do not count. */
+/* The first run of the chain that has the oldest of those to keep. Only this job's sound runs count. */
 static unsigned first_kept(const struct night *n, const struct history *h)
 {
 	const char *since = h->at[h->n - 1]->m.since;

@@ -103,7 +103,8 @@ static bool open_place(struct restore *r)
 	if (r->dir == -ENOENT)
 		r->dir = make_place(r, given);
 	if (r->dir < 0)
-		return fail("%s: %s", shown(given, NULL), path_why(r->dir));
+		return fail("%s: %s%s", shown(given, NULL), path_why(r->dir),
+		            r->dir == -ENOENT ? "; make the directory above it first" : "");
 	return is_free(r) && open_stage(r);
 }
 
@@ -316,8 +317,9 @@ const struct command command_backup_restore = {
 	.operands = "DIRECTORY GUEST",
 	.summary = "a guest's files of one night",
 	.help = "usage: distcloud backup restore --to DIRECTORY DIRECTORY GUEST [RUN]\n\n"
-		"Writes the files that a target has of GUEST into the directory of --to, which it may\n"
-		"make. They are sparse, with their owners and modes, but no setuid or setgid bit. It checks\n"
+		"Writes the files of GUEST, as distcloud backup list names it, into the directory of --to,\n"
+		"which it may make. The other DIRECTORY is the target that has the backups.\n\n"
+		"The files are sparse, with their owners and modes, but no setuid or setgid bit. It checks\n"
 		"them first, overwrites nothing, and needs no cluster. It takes the last run whose name\n"
 		"begins with RUN, such as 2031-03-05, or the last of all.\n",
 	.arguments_min = 2,

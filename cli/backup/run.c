@@ -283,8 +283,7 @@ static bool run_guests(struct job *j, bool *mended)
 	if (!note_gone(j))
 		return false;
 	return has_any ||
-	       fail(j->settings.each ? "%s has no guests: each is a directory in it that has files"
-	                             : "%s has no files; add --each if it has the directories of guests",
+	       fail(j->settings.each ? "%s has no guests: each is a directory in it that has files" : NO_FILES,
 	            shown(j->source.dir, NULL));
 }
 
@@ -350,6 +349,8 @@ static enum ctl_exit run_job(const struct ctl *c, const char *dir, const json_t 
 
 	if (scheduled)
 		j.settings.to = ctl_text(scheduled, "target");
+	if (!j.settings.keep && ctl_has(c, &backup_min_age))
+		fail("notice: --min-age has no effect, since nothing is deleted without --keep");
 	if (run_guests(&j, &mended))
 		code = conclude(&j, mended ? CTL_DEGRADED : CTL_OK, j.target.fault);
 	else

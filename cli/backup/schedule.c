@@ -72,6 +72,11 @@ static bool is_root(void)
 
 /* --- schedule --- */
 
+static bool is_guest(const struct place *p)
+{
+	return guest_has_files(p) ? snapshot_is_possible(p) : fail(NO_FILES, shown(p->dir, NULL));
+}
+
 static json_t *job_new(const struct settings *s, const struct place *source, const struct target *t,
                        const json_t *old)
 {
@@ -143,7 +148,7 @@ static enum ctl_exit run_schedule(struct ctl *c, const char *dir)
 
 	if (!ctl_has(c, &backup_min_age))
 		s.min_age_s = (s.keep - 1) * DAY_S;
-	if (jobs && source_enter(dir, s.each, &source) && (s.each || snapshot_is_possible(&source)) &&
+	if (jobs && source_enter(dir, s.each, &source) && (s.each || is_guest(&source)) &&
 	    target_attach(s.to, TARGET_WRITE, &t) && (!t.is_new || (target_lock(&t) && target_save(&t))))
 		job = job_new(&s, &source, &t, jobs_find(jobs, source.dir, &index));
 	if (job && store(c, jobs, job))
@@ -199,11 +204,18 @@ static bool end_record(const char *dir, const char *machine, bool had_job)
 	return good;
 }
 
-static bool consent(const struct ctl *c, const char *given)
+/* Without a job or a mount there is nothing to end, as end_record() will say. */
+static bool consent(const struct ctl *c, const char *dir, bool has_job)
 {
+	char *mount = ctl_mount_of(dir);
+	const bool has_mount = mount != NULL;
+
+	mem_free(mount);
+	if (!has_job && !has_mount)
+		return true;
 	fprintf(c->json ? stderr : stdout,
-	        "This ends the nightly backups of %s, and deletes the job's snapshots for good. The backups stay.\n",
-	        shown(given, NULL));
+	        "This ends the nightly backups of %s, and deletes the job's snapshots. The backups stay.\n",
+	        shown(dir, NULL));
 	return ctl_confirm(c);
 }
 
@@ -213,21 +225,18 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 	const char *machine = ctl_value(c, &option_machine);
 	char *real, *dir;
 	size_t index = 0;
-	bool good;
+	bool agreed, good;
 
 	if (!jobs)
 		return CTL_FAILED;
-	if (!consent(c, given)) {
-		json_decref(jobs);
-		return CTL_DEGRADED;
-	}
 	shut(path_open(given, &real));
 	job = jobs_find(jobs, real, &index);
 	job = job && (!machine || ctl_is(job, "machine", machine)) ? json_incref(job) : NULL;
 	machine = job ? ctl_text(job, "machine") : machine ? machine : machine_name();
 	dir = job ? NULL : ctl_path_on_mount(real); /* as status names it */
 	dir = dir ? dir : mem_printf("%s", job ? ctl_text(job, "path") : real);
-	good = (!job || end_job(c, jobs, index)) && end_record(dir, machine, job);
+	agreed = consent(c, dir, job);
+	good = agreed && (!job || end_job(c, jobs, index)) && end_record(dir, machine, job);
 	ended = json_pack("{s:o, s:o}", "path", admin_path(dir), "machine", admin_path(machine));
 	if (good && c->json)
 		good = ctl_print_json(ended) == CTL_OK;
@@ -238,7 +247,7 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 	json_decref(jobs);
 	mem_free(dir);
 	mem_free(real);
-	return good ? CTL_OK : CTL_FAILED;
+	return good ? CTL_OK : agreed ? CTL_FAILED : CTL_DEGRADED;
 }
 
 static const char schedule_help[] =

@@ -342,6 +342,7 @@ def targets(cluster):
     backup(cluster, "run", cluster.root, "--to", target, well=2, says="not on a FUSE mount")
     backup(cluster, "run", "/targets/g", "--to", target, well=2, says="within the datastore, write")
     backup(cluster, "run", os.path.dirname(guest), "--to", new_target(cluster, "unused"), well=2, says="add --each")
+    backup(cluster, "schedule", os.path.dirname(guest), "--to", target, "--keep", 1, well=2, says="add --each")
     backup(cluster, "list", target, well=2, says="has no backups")
     write(fstab := f"{cluster.root}/fstab", f"tmpfs {target}/ tmpfs noauto 0 0\n".encode())
     run(["mount", "--bind", fstab, "/etc/fstab"])
@@ -386,7 +387,8 @@ def acls(cluster):
     for path, rights in ((disk.at(), 6), (os.path.dirname(disk.at()), 7)):     # the owner, USER, the group, the mask, others
         entries = ((1, rights, -1), (2, rights, USER), (4, 0, -1), (16, rights, -1), (32, 0, -1))
         os.setxattr(path, "system.posix_acl_access", struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in entries))
-    backup(cluster, "run", os.path.dirname(disk.at()), "--to", target)
+    backup(cluster, "run", os.path.dirname(disk.at()), "--to", target, "--min-age", "1d", says="has no effect")
+    backup(cluster, "restore", target, "acls", "--to", f"{back}/below", well=2, says="make the directory above it")
     backup(cluster, "restore", target, "acls", "--to", back)
     found = [stat.S_IMODE(os.stat(path).st_mode) for path in (back, f"{back}/disk")]
     expect(f"the group does not get the mask of an ACL: {found}", found == [0o700, 0o600])
