@@ -70,7 +70,7 @@
 	  "the data of {server}{more} will be rebuilt in {detail}", \
 	  "if it is only away for maintenance, run distcloud rebuild pause") \
 	X(REBUILD_HELD, "rebuild-held", NOTICE, NOTHING, \
-	  "the data of {server}{more} will not be rebuilt, since {detail}", \
+	  "the data of {server}{more} cannot be rebuilt yet, since {detail}", \
 	  "{other}") \
 	X(REBUILD_BLOCKED, "rebuild-blocked", WARNING, NOTHING, \
 	  "the data of {server}{more} is not rebuilt, since {detail}", \
@@ -236,8 +236,7 @@
 	/* --- data --- */ \
 	X(SCRUB_OVERDUE, "scrub-overdue", WARNING, NOTHING, \
 	  "{server}{more} has had no complete scrub for {detail}", \
-	  "run distcloud scrub, and let it end; if distcloud scrub status shows one already, look for " \
-	  "other load on that disk") \
+	  "run distcloud scrub, and let it end; if one is running, look for other load on that disk") \
 	X(SCRUB_STALLED, "scrub-stalled", WARNING, NOTHING, \
 	  "the scrub of {server}{more} has not advanced for {detail}", \
 	  "see in its log whether it keeps restarting or lacks memory, and check its disk") \
