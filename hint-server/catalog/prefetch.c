@@ -31,6 +31,20 @@ static uint64_t take_inode(struct catalog *c UNUSED, struct cursor *list)
 	return cursor_u64(list);
 }
 
+/* Whoever deletes, keeps or purges a file also reads the record of its last name. */
+static uint64_t with_last_name(struct catalog *c, uint64_t ino)
+{
+	struct catalog_deleted d;
+
+	(void)catalog_deleted(c, ino, &d);
+	return ino;
+}
+
+static uint64_t take_orphan(struct catalog *c, struct cursor *list)
+{
+	return with_last_name(c, cursor_u64(list));
+}
+
 static uint64_t take_collected(struct catalog *c UNUSED, struct cursor *list)
 {
 	uint64_t ino = cursor_u64(list);
@@ -54,17 +68,17 @@ static uint64_t take_new_file(struct catalog *c, struct cursor *list)
 	if (!new_file_take(list, &f))
 		return 0;
 	(void)entry_find(c, f.dir, f.name, &e);
-	return new_file_made(&f) ? 0 : f.ino;
+	return new_file_made(&f) ? 0 : with_last_name(c, f.ino);
 }
 
 static bool read_orphans(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
 {
-	return read_next(c, m->op_orphan_gone.inos, a, take_inode);
+	return read_next(c, m->op_orphan_gone.inos, a, take_orphan);
 }
 
 static bool read_purged(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
 {
-	return read_next(c, m->op_trash_purge.inos, a, take_inode);
+	return read_next(c, m->op_trash_purge.inos, a, take_orphan);
 }
 
 static bool read_creates(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
