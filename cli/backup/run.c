@@ -3,6 +3,10 @@
 
 #include "common/base/clock.h"
 
+/* States of a guest's row. */
+#define GUEST_GONE "gone"
+#define GUEST_SKIPPED "skipped"
+
 struct job {
 	const struct ctl *ctl;
 	const json_t *scheduled; /* NULL: it is not one of this machine's */
@@ -65,7 +69,7 @@ static void add_row(struct job *j, json_t *row)
 		printf("%s: the chain %s stays until you delete it: it %s\n",
 		       shown(ctl_text(row, "guest"), NULL), ctl_text(spared, "chain"), ctl_text(spared, "why"));
 	print_runs(row, "former",
-	           ctl_is(row, "state", "gone")
+	           ctl_is(row, "state", GUEST_GONE)
 	                   ? "it is gone, and its backups stay until you delete them"
 	                   : "the backups of an earlier guest of this name stay until you delete them");
 	fflush(stdout);
@@ -80,7 +84,7 @@ static bool has_row(const struct job *j, const char *guest)
 	size_t i;
 
 	json_array_foreach(j->rows, i, row)
-		if (!ctl_is(row, "state", "skipped") &&
+		if (!ctl_is(row, "state", GUEST_SKIPPED) &&
 		    (!guest || is_text_of(json_object_get(row, "guest"), guest)))
 			return true;
 	return false;
@@ -94,7 +98,7 @@ static void note_if_gone(struct job *j, const char *guest, const char *source)
 	const struct run *last = history_load(&j->target, guest, &h) ? history_last_known(&h) : NULL;
 
 	if (last && is_text_of(last->m.source, source)) {
-		json_t *row = guest_row(guest, source, "gone");
+		json_t *row = guest_row(guest, source, GUEST_GONE);
 
 		for (unsigned i = 0; i < h.n; i++)
 			if (h.at[i]->is_absent)

@@ -229,7 +229,7 @@ static const char *cell_machine(const json_t *row, const char *key)
 	if (!writer)
 		return "-";
 	name = *name ? name : cell_printf("server %" PRIu64, ctl_number(writer, "server"));
-	return cell_printf("%s%s", name, is_set(writer, "up") ? "" : " (down)");
+	return cell_printf("%s%s", name, json_is_true(json_object_get(writer, "up")) ? "" : " (down)");
 }
 
 static const char *cell_image(const json_t *row, const char *key UNUSED)

@@ -4,6 +4,7 @@
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/problems/codec.h"
 
 #include <stdio.h>
 
@@ -34,7 +35,8 @@ static const char *cell_servers(const json_t *row, const char *key)
 	size_t i;
 
 	json_array_foreach(json_object_get(row, key), i, s) {
-		const bool usual = ctl_is(s, "state", "up") || ctl_is(row, "state", "down");
+		const bool usual =
+			ctl_is(s, "state", server_state_name(SERVER_UP)) || ctl_is(row, "state", "down");
 
 		text = cell_printf("%s%s%s %" PRIu64 "%s%s%s", text, i ? ", " : "", ctl_text(s, "kind"),
 		                   ctl_number(s, "id"), usual ? "" : " (", usual ? "" : ctl_text(s, "state"),

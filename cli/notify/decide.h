@@ -20,6 +20,11 @@
 #define WAY_TURN_MS 90000       /* three looks, for the voter before this one to mail */
 #define WAY_MESSAGES_AN_HOUR 6u /* that go out at once */
 
+#define EVENT_ENDED "ended"
+
+/* Of a problem or of its event. Drills and tests have none, and count as notices. */
+enum severity notify_severity(const json_t *of);
+
 struct look {
 	int64_t now, wall_ms;
 	server_id_t id;                      /* of this machine's hint server */

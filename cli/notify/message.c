@@ -17,11 +17,11 @@
 /* The most severe begin comes first. */
 static unsigned place_of(const json_t *event)
 {
-	const unsigned severity = ctl_is(event, "severity", "critical") ? 0
-	                          : ctl_is(event, "severity", "error")  ? 1
-	                                                                : 2;
+	const unsigned severity = SEVERITY_CRITICAL - MAX(notify_severity(event), SEVERITY_WARNING);
 
-	return ctl_is(event, "event", "began") ? severity : ctl_is(event, "event", "ended") ? 3 + severity : 6;
+	return ctl_is(event, "event", "began")       ? severity
+	       : ctl_is(event, "event", EVENT_ENDED) ? 3 + severity
+	                                             : 6;
 }
 
 static json_t *sorted(const json_t *events)
@@ -76,7 +76,7 @@ static void write_event(FILE *f, const json_t *event)
 
 	fprintf(f, "%s: %s\n%s", label_of(event), ctl_text(event, "text"), ctl_text(event, "report"));
 	write_time(f, "since:", event, "began_ms");
-	if (ctl_is(event, "event", "ended"))
+	if (ctl_is(event, "event", EVENT_ENDED))
 		write_time(f, "until:", event, "ended_ms");
 	if (returns)
 		fprintf(f, "    it went and came back %" PRId64 " time%s\n", returns, returns == 1 ? "" : "s");

@@ -44,7 +44,9 @@ static int delay_minutes(const json_t *problem)
 	for (unsigned i = 0; i < ARRAY_LEN(own); i++)
 		if (ctl_is(problem, "code", own[i].code))
 			return own[i].minutes;
-	return ctl_is(problem, "severity", "critical") ? 1 : ctl_is(problem, "severity", "error") ? 5 : 15;
+	const enum severity severity = notify_severity(problem);
+
+	return severity == SEVERITY_CRITICAL ? 1 : severity == SEVERITY_ERROR ? 5 : 15;
 }
 
 /* What has flapped before has to stay away four times as long each time. */
@@ -171,7 +173,7 @@ json_t *watch_event(const json_t *problem, const char *kind)
 
 	for (unsigned i = 0; i < ARRAY_LEN(keys); i++)
 		(void)json_object_set(event, keys[i], json_object_get(problem, keys[i]));
-	notify_put(event, "after", notify_number(problem, strcmp(kind, "ended") == 0 ? "seen" : "since"));
+	notify_put(event, "after", notify_number(problem, strcmp(kind, EVENT_ENDED) == 0 ? "seen" : "since"));
 	return event;
 }
 
@@ -239,7 +241,7 @@ static void judge_end(json_t *problems, const char *key, int64_t minute, json_t 
 	if (notify_flag(problem, "open")) {
 		if (absent < quiet_minutes(problem) * minute || has_successor(problems, problem))
 			return;
-		(void)json_object_set_new(events, key, watch_event(problem, "ended"));
+		(void)json_object_set_new(events, key, watch_event(problem, EVENT_ENDED));
 		(void)json_object_del(problem, "open");
 		add_to(problem, "ends", 1);
 	}
@@ -270,4 +272,13 @@ void watch_problems(json_t *problems, const struct look *look, int64_t elapsed, 
 	}
 	json_object_foreach_safe(problems, next, key, problem) judge_end(problems, key, minute, events);
 	json_decref(found);
+}
+
+enum severity notify_severity(const json_t *of)
+{
+	enum severity s = SEVERITY_CRITICAL;
+
+	while (s > SEVERITY_NOTICE && !ctl_is(of, "severity", severity_name(s)))
+		s--;
+	return s;
 }

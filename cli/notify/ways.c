@@ -80,7 +80,7 @@ static void count_message(json_t *way, int64_t now)
 /* A sendmail may accept what it never delivers. So each voter mails what is critical, and drills and tests. */
 static bool is_for_one_voter(const json_t *event)
 {
-	return ctl_is(event, "severity", "error") || ctl_is(event, "severity", "warning");
+	return notify_severity(event) == SEVERITY_ERROR || notify_severity(event) == SEVERITY_WARNING;
 }
 
 /* FNV-1a, so that the catalog needs no room for names. */
@@ -133,7 +133,7 @@ void way_follow(json_t *way, const json_t *problems, const json_t *told, int64_t
 		count_message(way, now);
 	/* The last word on a problem that is there must not be another voter's "it has ended". */
 	json_object_foreach((json_t *)problems, key, problem) {
-		const int64_t ended = mailed_at(told, key, "ended", now);
+		const int64_t ended = mailed_at(told, key, EVENT_ENDED, now);
 
 		if (notify_flag(problem, "open") && notify_flag(problem, "there") &&
 		    ended >= notify_number(problem, "since") && ended > mailed_at(told, key, "began", now) &&
@@ -149,7 +149,7 @@ static int64_t allowed_at(const json_t *way, const json_t *event, int64_t minute
 	const json_t *sent = json_object_get(way, "sent");
 	const int64_t first = json_integer_value(json_array_get(sent, 0));
 	const int64_t last = json_integer_value(json_array_get(sent, WAY_MESSAGES_AN_HOUR - 1));
-	const bool urgent = ctl_is(event, "event", "began") && ctl_is(event, "severity", "critical");
+	const bool urgent = ctl_is(event, "event", "began") && notify_severity(event) == SEVERITY_CRITICAL;
 
 	if (json_array_size(sent) < WAY_MESSAGES_AN_HOUR || ctl_is(event, "event", "test"))
 		return INT64_MIN;
