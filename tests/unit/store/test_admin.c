@@ -17,8 +17,11 @@ Test(core_admin, counts_a_large_file_in_several_answers)
 	uint64_t blocks = 0, bytes = 0, answers = 0;
 	enum status status = STATUS_OK;
 	json_t *args, *next = NULL;
+	const struct admin_verb *file = core_verbs;
 	struct rig rig;
 
+	while (strcmp(file->name, "file") != 0)
+		file++;
 	rig_init(&rig, 1, 64u << 20, &config);
 	cr_assert_eq(rig_open(&rig), 0);
 	for (uint64_t i = 0; i < BLOCKS; i++)
@@ -28,7 +31,7 @@ Test(core_admin, counts_a_large_file_in_several_answers)
 		json_t *answer;
 
 		args = json_pack("{s:i, s:O?}", "ino", FILE, "from", next);
-		answer = core_verbs[4].run(&core, args, &status);
+		answer = file->run(&core, args, &status);
 		json_decref(next);
 		next = json_incref(json_object_get(answer, "next"));
 		blocks += (uint64_t)json_integer_value(json_object_get(answer, "blocks"));
