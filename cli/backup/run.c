@@ -159,7 +159,7 @@ static void sweep(const struct target *t)
 static void add_skipped(struct job *j, const char *name, json_t *lacks)
 {
 	char *path = mem_printf("%s/%s", j->source.dir, name), *source = ctl_datastore_path(path);
-	json_t *row = guest_row(name, source, "skipped");
+	json_t *row = guest_row(name, source, GUEST_SKIPPED);
 
 	json_object_set_new(row, "lacks", lacks);
 	if (json_array_size(lacks) > 0)
