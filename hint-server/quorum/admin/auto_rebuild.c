@@ -118,6 +118,18 @@ static void update_record(struct hint *h, const struct catalog_server *s, struct
 	d->rests_until = hint_now(h) + REPEAT_AFTER;
 }
 
+/* A drained disk has left the map, through which the status names the machines of access servers. */
+static bool shares_machine(struct hint *h, const struct catalog_server *access,
+                           const struct catalog_server *core)
+{
+	const char *port = strrchr(core->addr, ':');
+	char machine[HOST_BYTES];
+
+	hint_machine_of(h, access->id, machine);
+	return (machine[0] && strcmp(machine, core->machine) == 0) ||
+	       (port && strncmp(core->addr, access->addr, (size_t)(port - core->addr) + 1) == 0);
+}
+
 /* If its machine is not known, any of its site may be it. */
 static bool died_with_a_disk(struct hint *h, server_id_t access)
 {
@@ -131,10 +143,10 @@ static bool died_with_a_disk(struct hint *h, server_id_t access)
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		if (s.kind != SERVER_CORE || s.site != holder.site)
 			continue;
-		if (machine[0] && strcmp(machine, s.machine) == 0 && disk_works(h, s.id))
+		if (shares_machine(h, &holder, &s) && disk_works(h, s.id))
 			return false;
 		found |= s.flags & CATALOG_SERVER_GIVEN_UP && !(s.flags & CATALOG_SERVER_REBUILT) &&
-		         (!machine[0] || !s.machine[0] || strcmp(machine, s.machine) == 0);
+		         (!machine[0] || !s.machine[0] || shares_machine(h, &holder, &s));
 	}
 	return found;
 }
