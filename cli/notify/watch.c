@@ -19,6 +19,7 @@
 #define NEVER (-1)
 #define QUIET_MINUTES 5
 #define QUIET_MINUTES_MAX 320
+#define FEWER_MINUTES 120
 #define FORGET_MINUTES (24 * 60)
 
 /* As hint-server/web/prometheus-rules.yml has them. */
@@ -202,11 +203,26 @@ static bool may_be_hidden(json_t *found, const json_t *problem)
 	return false;
 }
 
+/* Once some have been well for a while, the next that joins is news again. */
+static void judge_shrinking(json_t *problem, int64_t now, int64_t minute)
+{
+	if (!notify_flag(problem, "there") ||
+	    notify_number(problem, "more") >= notify_number(problem, "most")) {
+		(void)json_object_del(problem, "shrunk");
+		return;
+	}
+	if (!json_object_get(problem, "shrunk"))
+		notify_put(problem, "shrunk", now);
+	if (now - notify_number(problem, "shrunk") >= FEWER_MINUTES * minute)
+		notify_put(problem, "most", notify_number(problem, "more"));
+}
+
 /* One that fails for good must not hide that others have joined it. */
 static void judge_growth(json_t *problem, const char *key, int64_t now, int64_t minute, json_t *events)
 {
 	json_t *event;
 
+	judge_shrinking(problem, now, minute);
 	if (!notify_flag(problem, "open") || !notify_flag(problem, "there") ||
 	    notify_number(problem, "more") <= notify_number(problem, "most")) {
 		(void)json_object_del(problem, "grown");

@@ -239,6 +239,10 @@ Test(notify, a_second_failure_behind_the_first_is_told_once)
 	}
 	cr_assert_str_eq(w.sent, "15:1 began schedule-failed;75:1 began schedule-failed;");
 	cr_assert(strstr(ctl_text(w.last, "subject"), "/a and b and 1 more has failed"));
+	pass(120);
+	w.problem[0].more = 1;
+	pass(30);
+	cr_assert_eq(w.mails, 3, "one that fails hours later is told too: %s", w.sent);
 }
 
 Test(notify, a_problem_that_another_one_hides_has_not_ended)
