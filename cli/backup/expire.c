@@ -1,6 +1,9 @@
 /* Which chains may go, the comparison that has to succeed first, and their deletion. */
 #include "cli/backup/private.h"
 
+#include <fnmatch.h>
+
+#define SPARED_MANY 5
 #define DIFFERS 1
 
 /* --- the plan --- */
@@ -71,6 +74,12 @@ static bool is_in_later_run(const struct history *h, unsigned from, const char *
 	return false;
 }
 
+/* Proxmox VE gives each snapshot's memory a file of a new name, and deletes it with the snapshot. */
+static bool is_passing(const char *file)
+{
+	return fnmatch("vm-[0-9]*-state-*", file, 0) == 0 || fnmatch("vm-[0-9]*-fleece-*", file, 0) == 0;
+}
+
 /* Why the chain [from, to) stays in spite of its age, for mem_free(); NULL: it may go. */
 static char *why_spared(const struct night *n, const struct history *h, unsigned from, unsigned to)
 {
@@ -80,7 +89,7 @@ static char *why_spared(const struct night *n, const struct history *h, unsigned
 		if (strcmp(m->mark, n->mark) != 0)
 			return mem_printf("was made on another machine, or under another path of the target");
 		for (unsigned k = 0; k < m->n; k++)
-			if (!is_in_later_run(h, to, m->file[k].name))
+			if (!is_in_later_run(h, to, m->file[k].name) && !is_passing(m->file[k].name))
 				return mem_printf("has the last copy of %s", shown(m->file[k].name, NULL));
 	}
 	return NULL;
@@ -123,6 +132,10 @@ bool expire_plan(const struct night *n, struct history *h, json_t *row)
 		if (i < first && !has_only_its_own(h, r, row))
 			break;
 	}
+	if (json_array_size(json_object_get(row, "spared")) > SPARED_MANY)
+		row_warn(row,
+		         "%zu old chains in %s stay and fill the target; remove those that you do not need",
+		         json_array_size(json_object_get(row, "spared")), shown(h->path, NULL));
 	return any;
 }
 

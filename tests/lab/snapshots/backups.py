@@ -282,6 +282,14 @@ def spared(cluster):
     row = night()
     expect(f"nor this one any of those: {row}", (row["deleted"], [s["chain"] for s in row["spared"]]) == ([rows[1]["run"]], [last, other["run"]]))
 
+    for name, pins in (("vm-100-state-s{}.raw", 0), ("log{}", 4)):
+        for n in range(4):
+            write(f"{guest}/{name.format(n)}", b"x")
+            night()
+            os.unlink(f"{guest}/{name.format(n)}")
+        row = night(well=int(pins > 0))
+        expect(f"files like {name} keep {pins} more chains, and many are a warning: {row}", (len(row["spared"]), bool(row["warnings"])) == (2 + pins, pins > 0))
+
     for what, change in (("a new guest in the same directory", lambda: (os.unlink(small.at()), Image(cluster, small.path, 701))),
                          ("the same inode numbers in another cluster", lambda: os.removexattr(guest, "user.distcloud.backup-label"))):
         before = runs(cluster, target, "g")
