@@ -101,6 +101,12 @@ void scenario_rebuild_orders(struct cluster *c)
 	stage_end(c);
 }
 
+void shape_rebuild_bystander(struct shape *s)
+{
+	shape_local_two_cores(s);
+	s->recover_after = NSEC_SEC;
+}
+
 void scenario_rebuild_bystander(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, 1);
