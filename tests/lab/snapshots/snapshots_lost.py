@@ -5,6 +5,7 @@ that is older than all of them and from one that has most, each is equal byte fo
 usage: snapshots_lost.py BINDIR DIRECTORY
 """
 
+import glob
 import os
 import sys
 
@@ -96,8 +97,9 @@ class Story:
         expect(f"{what} has every snapshot: {lacking}", not lacking)
 
     def is_gone_or_whole(self, top):
-        if os.path.exists(top + self.template.path):
-            same(top + self.template.path, self.template.bytes)
+        """If the leader had not collected it yet when the image was saved, it is in lost+found."""
+        for path in glob.glob(top + self.template.path) + glob.glob(f"{top}/lost+found/*-gone"):
+            same(path, self.template.bytes)
 
     def has_names(self, top):
         for path, data in self.named.items():
@@ -154,7 +156,7 @@ def restore(cluster, story, image):
     story.is_in("a restore", paths.values(), paths.get)
     story.is_gone_or_whole(top)
     return {line.path: line.findings for line in lines      # sizes were compared
-            if set(line.findings) - {"found", "size"} and (line.path, line.findings) != (story.template.path, ["deleted"])}
+            if set(line.findings) - {"found", "size"} and not (line.path.endswith(("/gone", "-gone")) and line.findings == ["deleted"])}
 
 
 def test(cluster):
