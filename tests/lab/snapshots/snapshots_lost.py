@@ -5,7 +5,6 @@ that is older than all of them and from one that has most, each is equal byte fo
 usage: snapshots_lost.py BINDIR DIRECTORY
 """
 
-import glob
 import os
 import sys
 
@@ -60,6 +59,7 @@ class Story:
         orphan.scribble(2)
         tell_cores(template)
         sync(template)
+        self.template_paths = (template.path, f"/lost+found/{os.stat(template.at()).st_ino}-gone")
         os.unlink(template.at())
         self.template = template
         self.save(cluster, self.new)
@@ -98,8 +98,9 @@ class Story:
 
     def is_gone_or_whole(self, top):
         """If the leader had not collected it yet when the image was saved, it is in lost+found."""
-        for path in glob.glob(top + self.template.path) + glob.glob(f"{top}/lost+found/*-gone"):
-            same(path, self.template.bytes)
+        for path in self.template_paths:
+            if os.path.exists(top + path):
+                same(top + path, self.template.bytes)
 
     def has_names(self, top):
         for path, data in self.named.items():
@@ -156,7 +157,7 @@ def restore(cluster, story, image):
     story.is_in("a restore", paths.values(), paths.get)
     story.is_gone_or_whole(top)
     return {line.path: line.findings for line in lines      # sizes were compared
-            if set(line.findings) - {"found", "size"} and not (line.path.endswith(("/gone", "-gone")) and line.findings == ["deleted"])}
+            if set(line.findings) - {"found", "size"} and not (line.path in story.template_paths and line.findings == ["deleted"])}
 
 
 def test(cluster):
