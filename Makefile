@@ -12,7 +12,7 @@ NEEDS = $(SUDO) tests/harness/needs
 RUN = $(SUDO) tests/harness/run.py $(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(ONLY),--name '$(ONLY)') $(if $(CI),--no-skips) $(ALL)
 
 .PHONY: all deps programs build install package asan tsan demo demo-stop check test test-all test-rest fresh soak clean
-.PHONY: bench bench-distance bench-neighbours iozone mutants steady suite
+.PHONY: bench bench-distance bench-neighbours bench-peers iozone mutants steady suite
 .NOTPARALLEL:
 
 all: programs
@@ -146,6 +146,11 @@ bench-distance: build
 # A guest's commits beside copies, backups and repair, over links of 100 Mbit/s and 1 Gbit/s.
 bench-neighbours: build
 	@$(SUDO) bench/neighbours $(BUILD)/bin
+
+# A guest's disk on distcloud, Ceph and NFS-Ganesha, in turns. SYSTEMS and WHAT choose: see `bench/measure peers`.
+bench-peers: programs
+	@.ci/install-packages
+	@$(SUDO) env $(foreach name,SYSTEMS WHAT MIB RUNTIME TURNS RBD_CACHE,$(name)="$($(name))") bench/peers $(BUILD)/bin
 
 # The throughput of iozone's access patterns over the sizes of files and records, as pictures. MAX=16m: a quick look.
 iozone: build

@@ -1,0 +1,114 @@
+"""The kept figures, their table and their chart.
+
+The file is {system: {"version": text, "workloads": {name: {"turns": [figures], "fio": [reports], ...}}}}."""
+
+import json
+import os
+import statistics
+from typing import Any
+
+from drill.plot import BLUE, GREY, GRID, ORANGE, RED, Picture
+
+from .workloads import RTT_MS, WORKLOADS, Workload
+
+Results = dict[str, Any]
+OURS = "distcloud"
+LABELS = {OURS: "distcloud", "ceph": "Ceph", "ceph-tuned": "Ceph, tuned", "nfs": "NFS"}
+LEGEND = {OURS: (BLUE, "distcloud {}: three copies, a commit waits for two"),
+          "ceph": (ORANGE, "Ceph {}: three copies, a commit waits for all"),
+          "ceph-tuned": (RED, "Ceph, tuned: all primaries in the guest's site, shorter timeouts"),
+          "nfs": (GREY, "NFS-Ganesha {}: one copy, in another site, not encrypted")}
+EVEN = 1.1              # figures within this factor are within the noise
+WIDTH, MARGIN, COLUMNS = 900.0, 16.0, 3
+FONT, BAR, NAMES, VALUES = 13.0, 15.0, 82.0, 62.0
+
+
+def load(path: str) -> Results:
+    if not os.path.exists(path):
+        return {}
+    with open(path) as f:
+        return dict(json.load(f))
+
+
+def save(path: str, results: Results) -> None:
+    with open(path + ".new", "w") as f:
+        json.dump(results, f, indent=1)
+    os.rename(path + ".new", path)
+
+
+def rows(results: Results) -> list[tuple[Workload, dict[str, float]]]:
+    """The median of each system that has one. Commits stand by their distance."""
+    names = sorted(WORKLOADS, key=lambda name: WORKLOADS[name].rtt_ms if name.startswith("commit") else float("inf"))
+    found = [(WORKLOADS[name], {system: statistics.median(results[system]["workloads"][name]["turns"])
+                                for system in LABELS if name in results.get(system, {}).get("workloads", {})})
+             for name in names]
+    return [row for row in found if row[1]]
+
+
+def show(value: float) -> str:
+    return f"{value:,.0f}" if value >= 99.5 else f"{value:.1f}" if value >= 0.995 else f"{value:.2f}"
+
+
+def lead(workload: Workload, figures: dict[str, float]) -> float | None:
+    """How many times distcloud is as fast as the better Ceph."""
+    theirs = [value for system, value in figures.items() if system.startswith("ceph")]
+    if OURS not in figures or not theirs:
+        return None
+    return min(theirs) / figures[OURS] if workload.less_is_better else figures[OURS] / max(theirs)
+
+
+def table(results: Results) -> str:
+    systems = [system for system in LABELS if system in results]
+    lines = [["workload", *(LABELS[system] for system in systems), "our speed, to the better Ceph's"], ["---"] * (len(systems) + 2)]
+    for workload, figures in rows(results):
+        times = lead(workload, figures)
+        lines.append([f"{workload.title}, {workload.unit}", *(show(figures[s]) if s in figures else "" for s in systems),
+                      "" if times is None else f"**{times:.2f}**" if times < 1 else f"{times:.2f}"])
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def verdict(workload: Workload, figures: dict[str, float]) -> str:
+    best = (min if workload.less_is_better else max)(figures, key=lambda system: figures[system])
+    if OURS not in figures or best == OURS:
+        return ""
+    times = max(figures[best], figures[OURS]) / min(figures[best], figures[OURS])
+    return f"we lose to {LABELS[best].partition(',')[0]}" if times > EVEN else ""
+
+
+def panel(p: Picture, x: float, y: float, width: float, workload: Workload, figures: dict[str, float], systems: list[str]) -> None:
+    """Bars begin at zero, and each panel has its own scale."""
+    unit = "4 KiB a second" if workload.unit == "/s" else workload.unit
+    p.text(x, y, workload.title, FONT + 1, bold=True)
+    p.text(x, y + 16, f"{unit}, {'less' if workload.less_is_better else 'more'} is better", FONT - 1, colour=GREY)
+    p.text(x + width, y + 16, verdict(workload, figures), FONT - 1, "end", RED, bold=True)
+    for i, system in enumerate(systems):
+        top = y + 24 + i * (BAR + 2)
+        p.text(x + NAMES - 6, top + 12, LABELS[system], FONT - 1, "end")
+        length = (width - NAMES - VALUES) * figures.get(system, 0) / max(figures.values())
+        if system in figures:
+            p.box(x + NAMES, top, length, BAR, LEGEND[system][0])
+        absent = "not measured" if system != "nfs" else "no snapshots" if workload.aged else \
+            "no second copy" if workload.cuts else "not measured"
+        p.text(x + NAMES + length + 5, top + 12, show(figures[system]) if system in figures else absent, FONT - 1)
+    p.line(x + NAMES, y + 22, x + NAMES, y + 24 + len(systems) * (BAR + 2), GREY)
+
+
+def chart(results: Results) -> str:
+    """On its own white ground, so that it is the same on a dark page."""
+    p, systems = Picture(WIDTH), [system for system in LABELS if system in results]
+    title = "One guest's disk, with three sites emulated on one small machine"
+    p.text(MARGIN, 28, title, FONT + 5, bold=True)
+    p.text(MARGIN, 48, f"Links of 1 Gbit/s, with {RTT_MS} ms of round trip unless a panel says otherwise. "
+           "Each panel has its own scale, from zero.", FONT)
+    for i, system in enumerate(systems):
+        x, y = MARGIN + i % 2 * (WIDTH / 2 - MARGIN - 30), 72.0 + i // 2 * 19
+        p.box(x, y - 11, 18, 12, LEGEND[system][0])
+        p.text(x + 24, y, LEGEND[system][1].format(results[system]["version"]), FONT - 1)
+    top, step, height = 128.0, (WIDTH - MARGIN) / COLUMNS, 54 + len(systems) * (BAR + 2)
+    found = rows(results)
+    for i, (workload, figures) in enumerate(found):
+        y = top + i // COLUMNS * height
+        if i % COLUMNS == 0:
+            p.line(MARGIN, y - 21, WIDTH - MARGIN, y - 21, GRID)
+        panel(p, MARGIN + i % COLUMNS * step, y, step - MARGIN - 6, workload, figures, systems)
+    return p.svg(top + -(-len(found) // COLUMNS) * height - 14, title)

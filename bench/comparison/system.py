@@ -1,0 +1,118 @@
+"""The emulated sites, and what the workloads need of a storage system in them."""
+
+import abc
+import contextlib
+import glob
+import os
+import pathlib
+import subprocess
+import time
+
+import three_sites
+from cluster import Failure, run
+from drill import net
+
+from . import tree
+
+HERE, NEAR, AWAY = SITES = ("hiroshima", "kanazawa", "nara")    # the guest is in the first, and the last is cut off
+RATE = 10**9
+BUFFERS = 16 << 20
+SETTLE_SECONDS = 9      # distcloud takes a longer route for a queue until it measures its base delay again
+
+
+class Sites:
+    """All systems get the same hosts: with large buffers, and with BBR, which distcloud would choose by itself."""
+
+    def __init__(self, directory: str, bindir: str, image_bytes: int) -> None:
+        topology = three_sites.triangle(0, cores=1, mbit=RATE // 10**6)
+        topology.hosts.congestion, topology.hosts.buffers, topology.hosts.slow_start_after_idle = "bbr", BUFFERS, False
+        self.directory, self.image_bytes, self.rtt_ms = directory, image_bytes, 0.0
+        device = os.stat(directory).st_dev
+        disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
+        self.disk = disk.parent if (disk / "partition").exists() else disk
+        self.network = net.Network(topology, f"{directory}/net", bindir)
+        self.network.up()
+        self.network.wait_converged(60)
+
+    def links(self, rtt_ms: float, loss: float = 0) -> None:
+        self.network.set_links(delay=rtt_ms / 2e3, loss=loss)
+        if rtt_ms > self.rtt_ms:
+            time.sleep(SETTLE_SECONDS)
+        self.rtt_ms = rtt_ms
+
+    def cut_off(self) -> None:
+        """Its links lose every packet, so nobody is told."""
+        topology = self.network.topology
+        for link in topology.links_of(topology.sites[AWAY].router):
+            for direction in (0, 1):
+                self.network.wan.set(link.name, direction, loss=1)
+
+    def bytes_sent(self) -> int:
+        """From the guest's site to the others."""
+        topology, counts = self.network.topology, self.network.wan.show()
+        router = topology.sites[HERE].router
+        return sum(counts[link.name][link.ends.index(router)]["bytes"] for link in topology.links_of(router))
+
+    @staticmethod
+    def bytes_read() -> int:
+        """From the disk, by all processes of this PID namespace."""
+        total = 0
+        for path in glob.glob("/proc/[0-9]*/io"):
+            with contextlib.suppress(OSError), open(path) as f:
+                total += next((int(line.split()[1]) for line in f if line.startswith("read_bytes:")), 0)
+        return total
+
+    def flushes(self) -> int | None:
+        """Of the disk. None: it makes writes durable without any, or does not tell."""
+        try:
+            if [(self.disk / "queue" / name).read_text().strip() for name in ("write_cache", "fua")] != ["write back", "0"]:
+                return None
+            return int((self.disk / "stat").read_text().split()[15])
+        except (OSError, IndexError):
+            return None
+
+
+class System(abc.ABC):
+    """Nothing stops it: it ends with the namespaces of tree.contained()."""
+
+    replicated = True       # it outlives a site, and has snapshots
+    flushed = True          # writes are durable after a flush. Else each one is when it returns
+    fill_depth = 16         # of fio, while it writes an image whole
+
+    def __init__(self, sites: Sites) -> None:
+        self.sites, self.network = sites, sites.network
+        self.daemons: dict[str, subprocess.Popen[bytes]] = {}
+
+    @abc.abstractmethod
+    def start(self) -> str:
+        """Returns its version."""
+
+    @abc.abstractmethod
+    def create(self, image: str, size: int) -> list[str]:
+        """Returns the options with which fio reaches the image."""
+
+    def take_snapshot(self, image: str, name: str) -> None:
+        raise NotImplementedError
+
+    def delete_snapshot(self, image: str, name: str) -> None:
+        raise NotImplementedError
+
+    def wait_idle(self) -> None:
+        """Until all replicas are whole."""
+
+    def drop_caches(self) -> None:
+        """Of data."""
+
+    def check_running(self) -> None:
+        for name, process in self.daemons.items():
+            if process.poll() is not None:
+                raise Failure(f"{name} ended with {process.returncode}; see {self.sites.directory}/{name}.log")
+
+    def call(self, site: str, *argv: str, well: tuple[int, ...] = (0,)) -> str:
+        """A program of the tree."""
+        return str(run(self.network.command(site, tree.command(*argv)), well, timeout=300))
+
+    def daemon(self, name: str, site: str, *argv: str) -> None:
+        with open(f"{self.sites.directory}/{name}.log", "w") as log:
+            self.daemons[name] = self.network.popen(site, tree.command(*argv), stdin=subprocess.DEVNULL, stdout=log,
+                                                    stderr=log)
