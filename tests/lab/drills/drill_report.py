@@ -15,7 +15,7 @@ import xml.etree.ElementTree as ElementTree
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab import folders
 from drill import drillfile, faults, losses, oplog, origin, plain, plot, report, sitemap, topology, verdict
-from drill.expect import parse_incident
+from drill.expect import parse_incident, parse_rate
 from drill.guard import expect, step
 from drill.story import Round, Story
 from drill.summary import taken_over
@@ -222,6 +222,24 @@ def incidents():
     expect("'incident first says' judges the first round only", [look(story, r)[0] for r in story.rounds] == [False, True])
 
 
+def rates(root):
+    """A stream of 10 MiB/s stands still for the first 2 s of the cut, has 8 MiB/s for the rest of it, and then 10 again."""
+    story = told(root, "rates")
+    os.unlink(story.logs["near"])
+    log = oplog.Log(story.logs["near"])
+    for second, n in enumerate([10] * 8 + [0] * 2 + [8] * 8 + [10] * 15):
+        for i in range(n):
+            log.add(oplog.DONE, BEGAN + second, BEGAN + second + (i + 0.5) / n, 0, 1, 1 << 20, 1)
+    for said, seen in (("70% in cut", (False, "64% of 10/s before (6.4 of 10.0 MiB/s)")),
+                       ("70% after 2s in cut", (True, "80% of 10/s before (8.0 of 10.0 MiB/s)")),
+                       ("70% after 11s in cut", (False, "0% of 10/s before (0.0 of 10.0 MiB/s)")),
+                       ("9MiB/s after 2s in cut", (False, "8.0 MiB/s")),
+                       ("70% after cut", (True, "100% of 10/s before (10.0 of 10.0 MiB/s)"))):
+        look, _ = parse_rate(["near", "at", "least", *said.split()], story.drill)
+        expect(f"'{said}' is {seen}, not {look(story, story.rounds[0])}", look(story, story.rounds[0]) == seen)
+    step("a rate is judged in an event, in its later part, or after it")
+
+
 def inherited(root, name, there, taken_over=True):
     """The writer made 500 writes of 10 ms in turn to 64 slots. Its heir finds those that are `there`, 11 s after the event."""
     directory = os.path.join(root, name)
@@ -255,7 +273,7 @@ def takeovers(root):
 def main():
     root = os.path.abspath(sys.argv[1])
     shutil.rmtree(root, ignore_errors=True)
-    for test in (summary, ended_early, clocks, readable, edge, takeovers):
+    for test in (summary, ended_early, clocks, readable, edge, rates, takeovers):
         test(root)
     words()
     incidents()

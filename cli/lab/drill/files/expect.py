@@ -15,6 +15,7 @@ from .faults import known
 from .vocabulary import Vocabulary
 
 VOCABULARY = Vocabulary("expectation")
+MIB = 1 << 20
 
 
 @dataclass
@@ -134,6 +135,9 @@ def parse_errors(words, drill):
 
 def parse_rate(words, drill):
     """Against the rate before the round's first event, or in bytes or operations a second."""
+    skipped = 0.0
+    if words[-4::2] == ["after", "in"]:
+        words, skipped = words[:-4] + words[-2:], units.duration(words[-3])
     words, span = window(words, drill)
     name, least = literal(words, None, "at", "least", None)
     worker(name, drill)
@@ -146,13 +150,15 @@ def parse_rate(words, drill):
         part, kind = units.size(least[:-2]), "bytes"
 
     def look(story, rnd):
-        now = story.rate(name, *span(story, rnd))
+        begin, end = span(story, rnd)
+        now = story.rate(name, begin + skipped, end)
         if absolute:
             value = now[kind]
-            return value >= part, f"{value / (1 << 20):.1f} MiB/s" if kind == "bytes" else f"{value:.0f}/s"
-        before = story.rate(name, rnd.begin, rnd.first_event)["operations"]
-        share = now["operations"] / before if before else 0.0
-        return share >= part, f"{share:.0%} of {before:.0f}/s before"
+            return value >= part, f"{value / MIB:.1f} MiB/s" if kind == "bytes" else f"{value:.0f}/s"
+        before = story.rate(name, rnd.begin, rnd.first_event)
+        share = now["operations"] / before["operations"] if before["operations"] else 0.0
+        bulk = f" ({now['bytes'] / MIB:.1f} of {before['bytes'] / MIB:.1f} MiB/s)" if before["bytes"] >= MIB else ""
+        return share >= part, f"{share:.0%} of {before['operations']:.0f}/s before{bulk}"
     return look, name
 
 
@@ -295,6 +301,7 @@ errors WORKER none|some|any [in EVENT|after EVENT]  of all others, too, none are
 register("rate", """
 rate WORKER at least PERCENT [in EVENT|after EVENT]  of that before the round's first event
 rate WORKER at least SIZE/s|NUMBER/s [in EVENT|after EVENT]
+rate WORKER at least PERCENT|SIZE/s|NUMBER/s after TIME in EVENT  from so long after its begin on
 """, parse_rate)
 register("done", """
 done COLLECTOR within TIME  it has read all files
