@@ -2,7 +2,9 @@
  * and the operations a second of each.
  *
  * usage: guest_load DISK MILLISECONDS JOBS     a letter for each job: r reads a random page, w writes one,
- *                                              c commits one, and k copies in pieces of 1 MiB */
+ *                                              c commits one, and k copies in pieces of 1 MiB
+ *
+ * The job a takes a file as DISK. It appends a page without O_DIRECT, and calls fsync. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +23,19 @@ static double seconds(void)
 
 	clock_gettime(CLOCK_MONOTONIC, &t);
 	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+static double append(const char *file, double duration)
+{
+	static const char page[PAGE] = "a";
+	const int fd = open(file, O_WRONLY | O_CREAT | O_APPEND, 0600);
+	const double began = seconds();
+	long done = 0;
+
+	for (; seconds() < began + duration; done++)
+		if (write(fd, page, PAGE) != PAGE || fsync(fd) < 0)
+			return -1;
+	return (double)done / (seconds() - began);
 }
 
 /* Returns its rate, or -1. */
@@ -53,7 +68,10 @@ int main(int argc, char **argv)
 
 	for (size_t i = 0; i < jobs; i++) {
 		if (fork() == 0) {
-			rate[i] = work(argv[1], argv[3][i], strtod(argv[2], NULL) / 1000);
+			const double duration = strtod(argv[2], NULL) / 1000;
+			const char job = argv[3][i];
+
+			rate[i] = job == 'a' ? append(argv[1], duration) : work(argv[1], job, duration);
 			_exit(0);
 		}
 	}

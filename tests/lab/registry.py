@@ -310,6 +310,7 @@ TESTS = [
             full("how_to_restore", 50, words="restore"),
             full("how_to_snapshots", 20, words="roll-a-guest-back"),
             full("how_to_backups", 25, words="bring-guests-in", needs="qemu-img"),
+            full("how_to_commits", 30, words="speed-up-commits", needs="qemu-img"),
             needs="loop"),
     *script("install/other_systems.py", without_servers("other_systems", "quick", needs="root namespaces apt-get")),
 
@@ -400,6 +401,10 @@ TESTS = [
             needs="tun loop"),
     *script("durability/local_guest.py",
             soak("local-guest", "a virtual machine with two disks and local durability migrates, and then loses its site"),
+            needs="tun qemu-system-x86_64"),
+    *script("durability/async_commit.py",
+            soak("async-commit", "10 power cuts under a virtual machine whose ext4 has journal_async_commit",
+                 env="SEED={seed}"),
             needs="tun qemu-system-x86_64"),
     *script("durability/local_nfs.py",
             soak("local-nfs-4.2", "a Linux client of NFS 4.2 is fenced by a takeover", words="4.2"),

@@ -5,7 +5,7 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 
 usage: how_to.py BINDIR DIRECTORY PAGE
 
-PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore,
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, speed-up-commits,
       roll-a-guest-back, which goes on with clone-a-template, or bring-guests-in, which goes on with back-up-a-guest
 """
 
@@ -20,6 +20,7 @@ from lab.install import cities as world
 from lab.install.administering import state, stop
 from lab.install.bootstrapped import FOURTH, SITES, lose
 from lab.install.cities import Writer, expect
+from lab.install.commit_recipes import speed_up_commits
 from lab.install.page_reader import IMAGES, Reader, mount_disk
 from lab.install.pages import Page
 from cluster import wait_for
@@ -255,7 +256,8 @@ def bring_in_and_back_up(reader):
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
                "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore,
-               "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up}
+               "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up,
+               "speed-up-commits": speed_up_commits}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)
     reader.page.check_all_taken()
