@@ -153,8 +153,9 @@ bench-peers: programs
 	@$(SUDO) env $(foreach name,SYSTEMS WHAT MIB RUNTIME TURNS RBD_CACHE,$(name)="$($(name))") bench/peers $(BUILD)/bin
 
 # The throughput of iozone's access patterns over the sizes of files and records, as pictures. MAX=16m: a quick look.
+# WHOLE=mount: a table of whole files. WHOLE=nfs: the same through Linux' NFS client, beside a plain NFS server.
 iozone: build
-	@$(SUDO) env MAX="$(MAX)" bench/iozone $(BUILD)/bin build/iozone
+	@$(SUDO) env MAX="$(MAX)" WHOLE="$(WHOLE)" bench/iozone $(BUILD)/bin build/iozone
 
 clean:
 	@$(SUDO) rm -rf build/release build/asan build/tsan build/suite

@@ -2,6 +2,9 @@
  * on one file, each for SECONDS at most; a line for each: its name, bytes, seconds, and how many
  * per cent of the file the kernel had in its cache when the pattern began.
  *
+ * patterns_bench FILE SIZE RECORD PATTERN: that one alone, over all of the file however long it
+ * takes, and with one fsync at its end. One that begins with an empty file makes FILE and keeps it.
+ *
  * patterns_bench FILE SIZE: writes the file that the patterns read and overwrite.
  *
  * SIZE and RECORD are in bytes, and SIZE is a multiple of RECORD. All is read and written with
@@ -34,6 +37,7 @@ struct bench {
 	char *buffer;
 	uint64_t size, record;
 	nsec_t limit;
+	const struct pattern *only; /* over all of the file; NULL: each, within the limit */
 };
 
 /* The place of the i-th operation, in records, of n. */
@@ -115,7 +119,7 @@ static unsigned cached(int fd, const char *path)
 
 static int open_for(const struct bench *b, const struct pattern *p)
 {
-	const char *path = p->how & NEW_FILE ? b->new_path : b->path;
+	const char *path = p->how & NEW_FILE && !b->only ? b->new_path : b->path;
 	int flags = (p->how & STDIO ? 0 : O_DIRECT) | (p->how & NEW_FILE ? O_CREAT | O_TRUNC : 0);
 	int fd = open(path, O_RDWR | flags, 0644);
 
@@ -164,10 +168,10 @@ static void measure(const struct bench *b, const struct pattern *p)
 	if (p->how & STDIO && (!file || setvbuf(file, NULL, _IOFBF, b->record) != 0))
 		fail(b->path, "a stream");
 	begun = clock_boottime();
-	while (i < n && (i == 0 || clock_boottime() - begun < limit)) {
+	while (i < n && (i == 0 || b->only || clock_boottime() - begun < limit)) {
 		move(b, p, fd, file, p->place(i++, n));
 		unsynced += p->how & WRITES ? b->record : 0;
-		if (unsynced >= SYNC_EVERY) {
+		if (unsynced >= SYNC_EVERY && !b->only) {
 			sync_all(b, fd, file);
 			unsynced = 0;
 		}
@@ -179,7 +183,7 @@ static void measure(const struct bench *b, const struct pattern *p)
 	printf("%s %" PRIu64 " %.6f %u\n", p->name, i * b->record,
 	       (double)(clock_boottime() - begun) / (double)NSEC_SEC, had);
 	fflush(stdout);
-	if (p->how & NEW_FILE && unlink(b->new_path) < 0)
+	if (p->how & NEW_FILE && !b->only && unlink(b->new_path) < 0)
 		fail(b->new_path, "unlink");
 }
 
@@ -204,6 +208,14 @@ static uint64_t number(const char *text)
 	return *end ? 0 : value;
 }
 
+static const struct pattern *named(const char *name)
+{
+	for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
+		if (strcmp(patterns[i].name, name) == 0)
+			return &patterns[i];
+	return NULL;
+}
+
 int main(int argc, char **argv)
 {
 	struct bench b = {.path = argc > 2 ? argv[1] : ""};
@@ -214,12 +226,12 @@ int main(int argc, char **argv)
 	b.record = argc == 5 ? number(argv[3]) : ALIGNMENT;
 	while (argc == 3 && b.record < 4U << 20 && b.size % (2 * b.record) == 0)
 		b.record *= 2;
-	b.limit = argc == 5 ? (nsec_t)(strtod(argv[4], NULL) * (double)NSEC_SEC) : 1;
+	b.only = argc == 5 ? named(argv[4]) : NULL;
+	b.limit = argc == 5 && !b.only ? (nsec_t)(strtod(argv[4], NULL) * (double)NSEC_SEC) : 1;
 	if ((argc != 3 && argc != 5) || b.size == 0 || b.record == 0 || b.record % ALIGNMENT ||
 	    b.record > RECORD_MAX || b.size % b.record || b.limit <= 0) {
-		fprintf(
-		    stderr,
-		    "usage: patterns_bench FILE SIZE [RECORD SECONDS]: bytes, multiples of 4096\n");
+		fprintf(stderr, "usage: patterns_bench FILE SIZE [RECORD SECONDS|PATTERN]: "
+		                "bytes, multiples of 4096\n");
 		return 2;
 	}
 	CHECK(posix_memalign((void **)&b.buffer, ALIGNMENT, b.record) == 0);
@@ -231,7 +243,8 @@ int main(int argc, char **argv)
 	if (argc == 3)
 		prepare(&b);
 	for (size_t i = 0; argc == 5 && i < sizeof(patterns) / sizeof(*patterns); i++)
-		measure(&b, &patterns[i]);
+		if (!b.only || b.only == &patterns[i])
+			measure(&b, &patterns[i]);
 	free(b.buffer);
 	free(new_path);
 	return 0;

@@ -27,6 +27,7 @@ class Point:
     rate: float         # MB/s
     seconds: float = 0.0
     cached: int = 0     # per cent of the file in the kernel's cache at the begin
+    ceiling: float = math.inf   # MB/s that the links allow
 
     @property
     def writes(self) -> bool:

@@ -20,6 +20,7 @@ sys.path.insert(0, BENCH)
 from drill import plot  # noqa: E402
 from drill.guard import expect, step  # noqa: E402
 from surface import Point, histogram, surfaces  # noqa: E402
+from whole_files import ceiling  # noqa: E402
 
 SIZE, RECORD = 1 << 20, 1 << 14
 NAMES = ["write", "rewrite", "read", "reread", "random-read", "random-write", "backward-read", "record-rewrite", "stride-read",
@@ -45,6 +46,25 @@ def patterns(program, path):
     short = [line.split() for line in run(path, SIZE, 4096, 1e-6).stdout.splitlines()]
     expect(f"the time ends it: {short}", all(0 < int(row[1]) < SIZE for row in short))
     step("thirteen patterns on one file")
+    os.remove(path)
+    for name in ("write", "rewrite", "read"):
+        done = run(path, SIZE, RECORD, name)
+        expect(f"{name} alone moves all of the file, and keeps it: {done}",
+               done.stdout.split()[:2] == [name, str(SIZE)] and done.stdout.count("\n") == 1 and os.path.getsize(path) == SIZE)
+    expect("an unknown pattern is refused", "usage" in run(path, SIZE, RECORD, "wrote").stderr)
+    step("one pattern on a whole file")
+
+
+def ceilings():
+    """A record crosses the sites' link in 1 ms, and the client's in 2."""
+    links = ceiling.Links(0.010, 12e6, 6e6)
+    wanted = {(ceiling.DISK, "write"): 0, (ceiling.REPLICA, "read"): 0, (ceiling.REPLICA, "write"): 14,
+              (ceiling.REPLICA, "record-rewrite"): 11, (ceiling.LOGGED, "write"): 4, (ceiling.NO_REPLICA, "read"): 14,
+              (ceiling.NO_REPLICA, "random-read"): 44, (ceiling.PLAIN, "write"): 8, (ceiling.BY_NFS, "read"): 8,
+              (ceiling.BY_NFS, "write"): 48}
+    got = {key: round(1e3 * ceiling.seconds(links, *key, 4 * 1448, 1448), 6) for key in wanted}
+    expect(f"the least ms for four records: {got}", got == wanted)
+    step("ceilings of the links")
 
 
 def pictures():
@@ -90,6 +110,7 @@ def main():
     shutil.rmtree(root, ignore_errors=True)
     os.makedirs(root)
     patterns(os.path.join(bindir, "patterns_bench"), os.path.join(root, "file"))
+    ceilings()
     pictures()
     ended_early(bindir, root)
     shutil.rmtree(root)

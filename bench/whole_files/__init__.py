@@ -1,0 +1,1 @@
+"""What bench/iozone measures whole files with, and the ceilings of its tables."""
