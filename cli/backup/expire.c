@@ -4,14 +4,13 @@
 #include <fnmatch.h>
 
 #define SPARED_MANY 5
-#define DIFFERS 1
 
 /* --- the plan --- */
 
 static bool is_its(const struct run *r, const char *name)
 {
 	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has_config && strcmp(name, CONFIG_FILE) == 0) ||
-	          strcmp(name, DISTRUST_FILE) == 0;
+	          strcmp(name, DISTRUST_FILE) == 0 || strcmp(name, UNPROVEN_FILE) == 0;
 
 	for (unsigned i = 0; !is && i < r->m.n; i++) {
 		char *export = export_name(&r->m.file[i]);
@@ -42,6 +41,11 @@ static bool has_only_its_own(const struct history *h, const struct run *r, json_
 	return has;
 }
 
+static bool is_sound(const struct run *r)
+{
+	return !r->fault && !r->is_unproven;
+}
+
 /* The first run of the chain that has the oldest of those to keep. Only this job's sound runs count. */
 static unsigned first_kept(const struct night *n, const struct history *h)
 {
@@ -57,7 +61,7 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 		if (counted < n->settings->keep ||
 		    (r->is_known && r->m.time_ms + 1000 * n->settings->min_age_s > n->time_ms))
 			first = i;
-		counted += !r->fault && strcmp(r->m.mark, n->mark) == 0;
+		counted += is_sound(r) && strcmp(r->m.mark, n->mark) == 0;
 	}
 	for (unsigned i = h->n; i-- > first;)
 		while (h->at[i]->is_known && first > 0 &&
@@ -69,7 +73,7 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 static bool is_in_later_run(const struct history *h, unsigned from, const char *file)
 {
 	for (unsigned i = from; i < h->n; i++)
-		if (!h->at[i]->fault && manifest_file(&h->at[i]->m, file))
+		if (is_sound(h->at[i]) && manifest_file(&h->at[i]->m, file))
 			return true;
 	return false;
 }
@@ -145,7 +149,7 @@ static int compare_piece(void *ctx, uint64_t off, struct span bytes, uint8_t *sp
 {
 	const int rc = read_all(*(const int *)ctx, spare, bytes.len, off);
 
-	return rc < 0 ? rc : memcmp(spare, bytes.p, bytes.len) == 0 ? 0 : DIFFERS;
+	return rc < 0 ? rc : memcmp(spare, bytes.p, bytes.len) == 0 ? 0 : COMPARED_WRONG;
 }
 
 static int compare_file(const struct history *h, const struct run *r, const struct saved *s, int fd,
@@ -159,12 +163,17 @@ static int compare_file(const struct history *h, const struct run *r, const stru
 	fprintf(stderr, "%s: comparing it with its snapshot, before older backups go\n",
 	        shown(h->guest, s->name));
 	fault = layers_open(h, r, s, true, &l);
-	rc = fault ? DIFFERS : layers_walk(l, &snapshot, compare_piece, &fd);
-	if (rc == -EBADMSG)
-		rc = DIFFERS;
 	if (fault)
+		rc = layers_are_unread(l) ? COMPARED_UNREAD : COMPARED_WRONG;
+	else
+		rc = layers_walk(l, &snapshot, compare_piece, &fd);
+	if (rc == -EBADMSG)
+		rc = COMPARED_WRONG;
+	if (rc == COMPARED_UNREAD)
+		row_warn(row, "%s; no older backup goes. Check the target with distcloud backup verify", fault);
+	else if (fault)
 		row_warn(row, "%s", fault);
-	else if (rc == DIFFERS)
+	else if (rc == COMPARED_WRONG)
 		row_warn(row,
 		         "the chain %s of %s does not give the content of its snapshot, so do not trust its "
 		         "runs",
@@ -182,8 +191,11 @@ int expire_compare(const struct history *h, const int *fd, json_t *row)
 	const struct run *r = h->at[h->n - 1];
 	int rc = 0;
 
-	for (unsigned i = 0; rc == 0 && i < r->m.n; i++)
-		rc = compare_file(h, r, &r->m.file[i], fd[i], row);
+	for (unsigned i = 0; rc >= 0 && rc != COMPARED_WRONG && i < r->m.n; i++) {
+		const int one = compare_file(h, r, &r->m.file[i], fd[i], row);
+
+		rc = one < 0 ? one : MAX(rc, one);
+	}
 	admin_put_bool(row, "compared", rc >= 0);
 	return rc;
 }

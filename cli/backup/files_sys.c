@@ -122,13 +122,14 @@ int dir_sync(int dir)
 
 /* --- files --- */
 
+/* A file system's EBADMSG would be taken for that of damaged tables. */
 int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off)
 {
 	for (uint64_t done = 0; done < len;) {
 		const ssize_t n = pread(fd, to + done, len - done, (off_t)(off + done));
 
 		if (n <= 0)
-			return n < 0 ? -errno : -EIO;
+			return n < 0 && errno != EBADMSG ? -errno : -EIO;
 		done += (uint64_t)n;
 	}
 	return 0;

@@ -178,6 +178,20 @@ static bool is_same_guest(const struct backup *b)
 	return is && (!b->last->m.label[0] || strcmp(b->last->m.label, b->run->m.label) == 0);
 }
 
+/* That of the last run, and at once, since the whole run that follows may not fit. */
+static bool mark_chain(struct backup *b, const char *mark)
+{
+	const struct history *h = &b->history;
+	const char *chain = b->last->m.chain;
+	const int dir = dir_open(h->fd, chain);
+	const int rc = dir < 0 ? dir : plain_write(dir, mark, span_of(""));
+
+	for (unsigned i = 0; i < h->n; i++)
+		h->at[i]->is_unproven |= h->at[i] != b->run && strcmp(h->at[i]->m.chain, chain) == 0;
+	shut(dir);
+	return rc == 0 || fail("cannot mark the chain %s as %s: %s", shown(h->path, chain), mark, err_text(rc));
+}
+
 /* Why file `i` cannot build on `before`; NULL: it can. */
 static const char *why_not_on(struct backup *b, unsigned i, const struct saved *before)
 {
@@ -199,6 +213,7 @@ static const char *why_not_on(struct backup *b, unsigned i, const struct saved *
 		return NULL;
 	row_warn(b->row, "%s", fault);
 	mem_free(fault);
+	(void)mark_chain(b, UNPROVEN_FILE);
 	return "damaged";
 }
 
@@ -225,7 +240,7 @@ static const char *why_new_chain(struct backup *b)
 	if (!is_same_guest(b))
 		return "first";
 	snprintf(m->since, sizeof(m->since), "%s", b->last->m.since);
-	if (b->last->fault || b->last != b->history.at[b->history.n - 2])
+	if (b->last->fault || b->last->is_unproven || b->last != b->history.at[b->history.n - 2])
 		return "damaged";
 	if (strcmp(b->last->m.mark, m->mark) != 0)
 		return "other-job";
@@ -327,18 +342,8 @@ static bool write_run(struct backup *b, const char *why_new)
 	return good;
 }
 
-/* At once, since the whole run that follows may not fit. */
-static bool distrust(struct backup *b)
-{
-	const int dir = dir_open(b->history.fd, b->run->m.chain);
-	const int rc = dir < 0 ? dir : plain_write(dir, DISTRUST_FILE, span_of(""));
-
-	shut(dir);
-	return rc == 0 || fail("cannot mark the chain %s as distrusted: %s",
-	                       shown(b->history.path, b->run->m.chain), err_text(rc));
-}
-
-/* A chain that fails the comparison is no ground to delete another, and is not built on. */
+/* A chain that fails the comparison is no ground to delete another, and is not built on. Nor is one that cannot
+ * be read. But that error may pass, so only its checksums decide whether it can be restored. */
 static bool write_and_prove(struct backup *b)
 {
 	int rc;
@@ -350,16 +355,17 @@ static bool write_and_prove(struct backup *b)
 		return rc == 0;
 	for (unsigned i = 0; i < b->history.n; i++)
 		b->history.at[i]->expires = false;
-	if (b->run->parent && !distrust(b))
+	if (b->run->parent && !mark_chain(b, rc == COMPARED_UNREAD ? UNPROVEN_FILE : DISTRUST_FILE))
 		return false;
 	rc = dir_remove(b->history.fd, b->run->dir);
 	if (rc < 0)
 		return fail("cannot delete %s: %s", shown(b->history.path, b->run->dir), err_text(rc));
 	rc = write_run(b, "damaged") ? expire_compare(&b->history, b->new.fd, b->row) : -1;
 	return rc <= 0 ? rc == 0
-	               : fail("even a whole backup of %s differs from its snapshot; check the disks of "
-	                      "the target, and this machine's memory",
-	                      shown(b->guest->dir, NULL));
+	               : fail("even a whole backup of %s %s; check the disks of the target, and this "
+	                      "machine's memory",
+	                      shown(b->guest->dir, NULL),
+	                      rc == COMPARED_UNREAD ? "cannot be read back" : "differs from its snapshot");
 }
 
 static bool commit(struct backup *b)

@@ -24,7 +24,7 @@ char *run_fault(const struct history *h, const struct run *r, const char *file, 
 	return fault;
 }
 
-static char *unread(const struct history *h, const struct run *r, const char *file, int rc)
+char *run_unread(const struct history *h, const struct run *r, const char *file, int rc)
 {
 	char why[160];
 
@@ -36,15 +36,18 @@ static char *unread(const struct history *h, const struct run *r, const char *fi
 	                                                  : why);
 }
 
-char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted)
+char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted,
+                bool *is_unread)
 {
 	const int dir = dir_open(h->fd, r->dir);
 	struct stored found = {0};
 	const int rc = dir < 0 ? dir : plain_measure(dir, file, &found);
 
 	shut(dir);
+	if (is_unread)
+		*is_unread = rc < 0;
 	if (rc < 0)
-		return unread(h, r, file, rc);
+		return run_unread(h, r, file, rc);
 	if (found.bytes != wanted->bytes || memcmp(found.digest, wanted->digest, sizeof(found.digest)) != 0)
 		return run_fault(h, r, file, "has changed: its checksum is not that of the manifest");
 	return NULL;
@@ -56,9 +59,9 @@ static char *size_fault(const struct history *h, const struct run *r, int dir, c
 	struct stat st;
 
 	if (fstatat(dir, file, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return unread(h, r, file, -errno);
+		return run_unread(h, r, file, -errno);
 	if (!S_ISREG(st.st_mode))
-		return unread(h, r, file, -EMEDIUMTYPE);
+		return run_unread(h, r, file, -EMEDIUMTYPE);
 	if ((uint64_t)st.st_size != wanted->bytes)
 		return run_fault(h, r, file, "has changed: its size is not that of the manifest");
 	return NULL;
@@ -85,7 +88,7 @@ static char *read_manifest(const struct history *h, struct run *r, int dir)
 
 	span_free(&text);
 	if (rc < 0)
-		return unread(h, r, MANIFEST_FILE, rc);
+		return run_unread(h, r, MANIFEST_FILE, rc);
 	if (!why && (strcmp(r->m.run, r->name) != 0 || !is_text_of(r->m.guest, h->guest)))
 		why = "is that of another run or guest; give the directories the names that it has";
 	r->is_known = !why;
@@ -110,18 +113,29 @@ char *run_distrust(const struct history *h, const struct run *r)
 	return run_fault(h, r, DISTRUST_FILE, "marks a chain that has failed the comparison with its snapshot");
 }
 
+/* A run of which that cannot be told gets a fault. */
+static bool has_mark(const struct history *h, struct run *r, int dir, const char *file)
+{
+	struct stat st;
+	const int rc = fstatat(dir, file, &st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+
+	if (rc < 0 && rc != -ENOENT && !r->fault)
+		r->fault = run_unread(h, r, file, rc);
+	return rc == 0;
+}
+
 static void load_run(struct history *h, struct run *r)
 {
 	const int dir = h->fd < 0 ? h->fd : dir_open(h->fd, r->dir);
 
 	r->is_absent = dir == -ENOENT;
-	r->fault = dir < 0 ? unread(h, r, NULL, dir) : read_manifest(h, r, dir);
+	r->fault = dir < 0 ? run_unread(h, r, NULL, dir) : read_manifest(h, r, dir);
 	for (unsigned i = 0; r->is_known && h->at[i] != r; i++)
 		if (strcmp(h->at[i]->name, r->m.parent) == 0)
 			r->parent = h->at[i];
 	r->is_distrusted =
-		r->parent ? r->parent->is_distrusted
-			  : r->is_known && faccessat(dir, DISTRUST_FILE, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+		r->parent ? r->parent->is_distrusted : r->is_known && has_mark(h, r, dir, DISTRUST_FILE);
+	r->is_unproven = r->parent ? r->parent->is_unproven : r->is_known && has_mark(h, r, dir, UNPROVEN_FILE);
 	if (!r->fault && r->is_distrusted && !r->parent)
 		r->fault = run_distrust(h, r);
 	if (!r->fault)

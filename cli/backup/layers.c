@@ -17,6 +17,7 @@ struct export_file {
 	uint64_t file_bytes;
 	uint8_t *l1, *l2;    /* read when they are needed */
 	uint64_t l2_at;
+	bool is_unread;
 };
 
 struct layers {
@@ -34,12 +35,11 @@ static bool is_label_of(const struct qcow2_label *label, const struct saved *s)
 }
 
 /* Completes "it ". `before`: in the parent's manifest, if that is known. */
-static const char *header_fault(int fd, struct header *h, const struct saved *s, const char *backing,
+static const char *header_fault(const struct header *h, const struct saved *s, const char *backing,
                                 const struct saved *before)
 {
-	if (header_read(fd, h) < 0 || h->format != FORMAT_QCOW2 || h->damaged || h->corrupt || !h->labelled ||
-	    !h->knows_parent || !is_label_of(&h->label, s) ||
-	    h->size != ALIGN_UP(s->size, QCOW2_SECTOR_BYTES) ||
+	if (h->format != FORMAT_QCOW2 || h->damaged || h->corrupt || !h->labelled || !h->knows_parent ||
+	    !is_label_of(&h->label, s) || h->size != ALIGN_UP(s->size, QCOW2_SECTOR_BYTES) ||
 	    (uint64_t)1 << h->bits != qcow2_cluster_bytes(s->size))
 		return "has a damaged header, or is not the export that the manifest names";
 	if (h->data_file.is_there || strcmp(h->backing.text, backing ? backing : "") != 0 ||
@@ -59,16 +59,20 @@ static char *layer_open(const struct history *h, const struct run *r, const stru
                         struct export_file *out)
 {
 	char *name = export_name(s), *backing = backing_name(r, s);
-	char *fault = thorough ? run_check(h, r, name, &s->export) : NULL;
+	bool is_unread = false;
+	char *fault = thorough ? run_check(h, r, name, &s->export, &is_unread) : NULL;
 	const int dir = dir_open(h->fd, r->dir), fd = dir < 0 ? dir : plain_open(dir, name);
 	struct header header = {0};
-	const char *why =
-		fd < 0 ? "cannot be opened" : header_fault(fd, &header, s, backing, saved_before(r, s));
+	const int rc = fd < 0 ? fd : header_read(fd, &header);
+	const char *why = header_fault(&header, s, backing, saved_before(r, s));
 
 	if (!why && s->changes && r->parent && r->parent->is_known && !saved_before(r, s))
 		why = "builds on a file that its parent run lacks";
 	*out = (struct export_file){
 		.fd = fd, .bits = header.bits, .end = header.size, .file_bytes = s->export.bytes};
+	out->is_unread = fault ? is_unread : rc < 0;
+	if (!fault && rc < 0)
+		fault = run_unread(h, r, name, rc);
 	if (!fault && why)
 		fault = run_fault(h, r, name, why);
 	shut(dir);
@@ -104,6 +108,11 @@ char *layers_open(const struct history *h, const struct run *r, const struct sav
 		if (!r->parent)
 			return run_fault(h, r, NULL, "builds on a run that is missing");
 	}
+}
+
+bool layers_are_unread(const struct layers *l)
+{
+	return l->at[l->n - 1].is_unread;
 }
 
 void layers_close(struct layers *l)

@@ -149,7 +149,7 @@ static uint64_t verify_files(struct verdict *v, const struct history *h, const s
 		    (s->changes && (!base || before >> (base - parent->m.file) & 1)))
 			lost |= (uint64_t)1 << i;
 	}
-	if (r->m.has_config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config)))
+	if (r->m.has_config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config, NULL)))
 		lost |= (uint64_t)1 << SNAPSHOT_FILES_MAX;
 	return lost;
 }

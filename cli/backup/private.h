@@ -11,6 +11,7 @@
 #define MANIFEST_FILE "manifest.json"
 #define CONFIG_FILE "proxmox.json"
 #define DISTRUST_FILE "distrusted" /* in the first run of a chain that has failed the comparison */
+#define UNPROVEN_FILE "unproven"   /* in that of a chain that could not be read, or has a wrong header */
 #define EXPORT_ENDING ".qcow2"
 #define PART_ENDING ".part"
 #define CONFIG_BYTES_MAX (16u << 20)
@@ -72,7 +73,7 @@ struct run {
 	char dir[RUN_NAME_BYTES + sizeof(PART_ENDING)];
 	bool is_absent; /* only the index knows it */
 	bool is_known;  /* `m` is its manifest */
-	bool is_distrusted;
+	bool is_distrusted, is_unproven;
 	bool expires; /* by expire_plan() */
 	struct manifest m;
 	const struct run *parent;
@@ -94,7 +95,10 @@ void history_drop(struct history *h, unsigned i); /* only from memory */
 const struct run *history_last_known(const struct history *h);
 void history_note(const struct history *h, bool is_gone); /* its present runs, in the index in memory */
 char *run_fault(const struct history *h, const struct run *r, const char *file, const char *why);
-char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted);
+char *run_unread(const struct history *h, const struct run *r, const char *file, int rc);
+/* *is_unread: the fault is that it could not be read. That pointer may be NULL. */
+char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted,
+                bool *is_unread);
 char *run_distrust(const struct history *h, const struct run *r); /* the fault of one that is_distrusted */
 char *export_name(const struct saved *s); /* mem_free() both */
 char *backing_name(const struct run *r, const struct saved *s); /* NULL: it is whole */
@@ -106,6 +110,7 @@ struct layers;
 /* Every header must name the parent of the manifest, and nothing else. `thorough`: all checksums must fit. */
 char *layers_open(const struct history *h, const struct run *r, const struct saved *s, bool thorough,
                   struct layers **out);
+bool layers_are_unread(const struct layers *l); /* that fault says nothing of their content */
 void layers_close(struct layers *l);
 MUST_CHECK int layers_read(struct layers *l, uint64_t off, uint64_t end, uint8_t *to);
 char *layer_check(const struct history *h, const struct run *r, const struct saved *s); /* one, thoroughly */
@@ -167,9 +172,11 @@ bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s
 /* Copies the saved configuration, if it is a guest of Proxmox VE, and notes its disks elsewhere. */
 bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m);
 
+enum comparison { COMPARED_SAME, COMPARED_UNREAD, COMPARED_WRONG }; /* the worst is last */
+
 /* These three take a history that ends with this night's run. */
 bool expire_plan(const struct night *n, struct history *h, json_t *row); /* true: some run may go */
-/* 1: the last run differs from its snapshot, whose files are `fd`, or is damaged. Says why unless it is 0. */
+/* How the last run compares with its snapshot, whose files are `fd`, or an errno. Says why unless it is 0. */
 MUST_CHECK int expire_compare(const struct history *h, const int *fd, json_t *row);
 bool expire_delete(const struct night *n, struct history *h, json_t *row);
 

@@ -186,7 +186,7 @@ static bool restore_file(struct restore *r, const struct saved *s)
 
 static bool restore_config(const struct restore *r)
 {
-	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config);
+	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config, NULL);
 	struct span text = {0};
 	int dir, fd, rc;
 

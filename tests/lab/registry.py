@@ -433,7 +433,7 @@ TESTS = [
     *script("snapshots/backups.py",
             quick("backups", 8, "P13", megabytes=400),
             full("backups_faults", 30, words="damage spared places lacks", megabytes=400),
-            full("backups_kills", 30, words="kills", needs="strace", megabytes=300),
+            full("backups_kills", 30, words="kills unread", needs="strace", megabytes=300),
             full("backups_partition", 25, words="partition", needs="nft", megabytes=300),
             full("backups_jobs", 30, words="jobs member losses", needs="faketime promtool", megabytes=400),
             needs="qemu-img"),

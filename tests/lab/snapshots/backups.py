@@ -8,6 +8,7 @@ PART:  daily      all guests, their changes, retention, a deleted guest, owners 
        spared     retention spares the last copy of a deleted disk, and the chains of other jobs and clusters
        places     links of users, a user's own backups, and targets that are unmounted, full or on the datastore
        kills      a run that deletes a chain is killed before each of its steps
+       unread     each read of a chain fails once, in a run that would delete another
        lacks      Proxmox VE's configuration, and what a backup does not have
        jobs       schedules, and their warnings and alerts
        member     the job of a project's member. The second site stays one
@@ -15,6 +16,7 @@ PART:  daily      all guests, their changes, retention, a deleted guest, owners 
        losses     an accepted loss and a restored catalog begin new chains. It has to be the last
 """
 
+import contextlib
 import hashlib
 import json
 import os
@@ -22,6 +24,7 @@ import shutil
 import socket
 import stat
 import struct
+import subprocess
 import sys
 import time
 
@@ -32,8 +35,8 @@ from lab.monitoring.alerting import firing
 from lab.monitoring.watching import Writer, cut_off, serve_http
 from lab.operations.draining import state
 from lab.operations.tenants import becomes_member
-from lab.snapshots.backing_up import INDEX, backup, content, files_in, held, killed, new_target, restores, runs
-from lab.snapshots.images import MIB, PAGE, Image, command, read, same, snapshot
+from lab.snapshots.backing_up import INDEX, argv, backup, content, files_in, held, killed, new_target, restores, runs
+from lab.snapshots.images import MIB, PAGE, Image, command, is_not_yet, read, same, snapshot
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drill import lost_votes
 from drill.guard import expect, step
@@ -440,6 +443,46 @@ def kills(cluster):
     print(f"killed at {count} steps")
 
 
+# --- unread ---
+
+def unread(cluster):
+    disk, target, trace = Image(cluster, "/unread/g/disk", MIB // 4), new_target(cluster, "unread"), f"{cluster.root}/trace"
+    words, unproven = ("run", os.path.dirname(disk.at()), "--to", target), set()
+
+    def night(*more, **kw):
+        disk.scribble()
+        return backup(cluster, *words, *more, **kw)[0]
+
+    def failing(path, call, error, when):
+        return ["strace", "-fqq", "-o", trace, "-P", path, "-e", f"trace={call}", "-e", f"inject={call}:error={error}:when={when}"]
+
+    for call, error in (("read", "EIO"), ("pread64", "EBADMSG")):
+        for when in range(1, 99):
+            shutil.rmtree(f"{target}/g", ignore_errors=True)
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(f"{target}/{INDEX}")
+            older, newer, had = night("--yes")["run"], night(*NEW_CHAIN)["run"], content(disk)
+            done = wait_for("the servers", lambda: (done := subprocess.run(
+                [*failing(f"{target}/g/{newer}/disk.qcow2", call, error, when), *argv(cluster, "backup", *words, "--keep", 2)],
+                capture_output=True, text=True, timeout=600)) and not is_not_yet(done.stderr) and done, 60)
+            if b"INJECTED" not in read(trace):
+                expect(f"without an error the older chain goes: {done.stderr}", older not in runs(cluster, target, "g"))
+                break
+            expect(f"{call} {when} fails, which is told, and nothing goes: {done.stderr}",
+                   done.returncode in (1, 2) and runs(cluster, target, "g")[:2] == [older, newer])
+            backup(cluster, "verify", target)
+            restores(cluster, target, "g", newer, had, by_qemu=False)
+            if os.path.exists(f"{target}/g/{newer}/unproven"):
+                unproven.add(call)
+                expect("the error may last, so that chain does not count as kept", night("--keep", 3)["deleted"] == [])
+                expect("but it expires", night("--keep", 3)["deleted"] == [older, newer])
+    expect(f"both the checksums and the headers were not read: {unproven}", len(unproven) == 2)
+
+    first = runs(cluster, target, "g")[0]
+    write(f"{target}/g/{first}/distrusted", b"")
+    backup(cluster, "list", target, well=1, says="distrusted cannot be read", before=failing("distrusted", "%%stat", "EIO", 1))
+
+
 # --- lacks ---
 
 def lacks(cluster):
@@ -626,7 +669,7 @@ def losses(cluster):
     begins(None)
 
 
-PARTS = {part.__name__: part for part in (daily, damage, spared, places, kills, lacks, jobs, member, partition, losses)}
+PARTS = {part.__name__: part for part in (daily, damage, spared, places, kills, unread, lacks, jobs, member, partition, losses)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
