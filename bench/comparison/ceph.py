@@ -42,13 +42,18 @@ SETTINGS: Settings = {
         "rbd_cache": "true",
         "rbd_cache_policy": os.environ.get("RBD_CACHE") or "writearound",
         "rbd_cache_writethrough_until_flush": "false",  # a guest has flushed long before
+    },
+    # Only this policy reads ahead, but it writes more slowly. Ceph gets the better one for each workload.
+    "client.ahead": {
+        "rbd_cache_policy": "writeback",
+        "rbd_readahead_max_bytes": 4 << 20,
         "rbd_readahead_disable_after_bytes": 0,
     },
 }
 # Beyond its manual's advice. The client now talks only to an OSD of its own machine, and distcloud does not encrypt that hop.
 TUNED: Settings = {
     "global": {"osd_heartbeat_interval": 1, "osd_heartbeat_grace": 5, "osd_mon_report_interval": 1, "mon_lease": 2,
-               "mon_election_timeout": 2, "ms_service_mode": "secure crc"},
+               "mon_election_timeout": 2, "mon_osd_adjust_heartbeat_grace": "false", "ms_service_mode": "secure crc"},
     "client": {"ms_client_mode": "crc"},
 }
 
@@ -65,6 +70,7 @@ def written_file(path: str, size: int) -> None:
 
 class Ceph(System):
     changes: Settings = {}
+    read_ahead = ["--clientname=ahead"]
 
     def ceph(self, *words: str) -> str:
         return self.call(HERE, "ceph", *words)
@@ -111,6 +117,7 @@ class Ceph(System):
         self.call(HERE, "ceph-authtool", "--create-keyring", "/etc/ceph/keyring")
         self.add_key("mon.", mon="allow *")
         self.add_key("client.admin", mon="allow *", osd="allow *", mgr="allow *")
+        self.add_key("client.ahead", mon="profile rbd", osd="profile rbd")
         self.add_key(f"mgr.{HERE}", mon="allow profile mgr", osd="allow *")
         for number in range(len(SITES)):
             self.add_key(f"osd.{number}", mon="allow profile osd", mgr="allow profile osd", osd="allow *")
@@ -136,6 +143,7 @@ class Ceph(System):
             raise Failure("Ceph takes its disks for spinning ones")
         self.ceph("osd", "set-require-min-compat-client", "octopus")
         self.ceph("osd", "set", "noscrub")
+        self.ceph("osd", "set", "nodown")       # no row is measured with an OSD missing because the machine was busy
         self.ceph("osd", "crush", "rule", "create-replicated", "sites", "default", "datacenter")
         self.choose_primaries()
         self.ceph("osd", "pool", "create", POOL, str(GROUPS), str(GROUPS), "replicated", "sites")
@@ -162,6 +170,9 @@ class Ceph(System):
 
     def delete_snapshot(self, image: str, name: str) -> None:
         self.call(HERE, "rbd", "snap", "rm", f"{POOL}/{image}@{name}")
+
+    def expect_failures(self) -> None:
+        self.ceph("osd", "unset", "nodown")
 
     def drop_caches(self) -> None:
         """Of the OSD that serves the reads."""

@@ -77,6 +77,7 @@ class System(abc.ABC):
 
     replicated = True       # it outlives a site, and has snapshots
     flushed = True          # writes are durable after a flush. Else each one is when it returns
+    read_ahead: list[str] = []      # fio's options for small sequential reads
     fill_depth = 16         # of fio, while it writes an image whole
 
     def __init__(self, sites: Sites) -> None:
@@ -99,6 +100,9 @@ class System(abc.ABC):
 
     def wait_idle(self) -> None:
         """Until all replicas are whole."""
+
+    def expect_failures(self) -> None:
+        """Before a site is cut off."""
 
     def drop_caches(self) -> None:
         """Of data."""

@@ -118,6 +118,8 @@ class Guest:
 
     def stall(self) -> Figure:
         """The longest wait of a commit. fio outlasts its time while it waits."""
+        self.system.wait_idle()
+        self.system.expect_failures()
         job = self.committer(self.small, "--runtime=12")
         time.sleep(2)
         self.sites.cut_off()
@@ -148,7 +150,8 @@ WORKLOADS = {
     "commit-30": Workload("a commit at 30 ms", "ms", Guest.commits, 30, once=True),
     "commit-10": Workload("a commit at 10 ms", "ms", Guest.commits, once=True),
     "read": Workload("sequential reads, 4 MiB", "MiB/s", Guest.scan),
-    "read-64k": Workload("sequential reads, 64 KiB", "MiB/s", lambda g: g.reads(MIB, "--rw=read", "--bs=64k")),
+    "read-64k": Workload("sequential reads, 64 KiB", "MiB/s",
+                         lambda g: g.reads(MIB, "--rw=read", "--bs=64k", *g.system.read_ahead)),
     "randread-1": Workload("random reads, depth 1", "/s", lambda g: g.reads(PAGE, "--rw=randread", "--bs=4k")),
     "randread-32": Workload("random reads, depth 32", "/s",
                             lambda g: g.reads(PAGE, "--rw=randread", "--bs=4k", "--iodepth=32")),
