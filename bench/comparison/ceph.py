@@ -12,7 +12,7 @@ from cluster import Failure, run, wait_for
 from . import tree
 from .system import HERE, SITES, System
 
-POOL, GROUPS = "rbd", 128
+POOL, GROUPS = "rbd", 64
 OSD_BYTES = 2 << 30     # and three times an image
 CHUNK = 16 << 20
 Settings = dict[str, dict[str, object]]
@@ -70,6 +70,7 @@ def written_file(path: str, size: int) -> None:
 
 class Ceph(System):
     changes: Settings = {}
+    must_read_here = True
     read_ahead = ["--clientname=ahead"]
 
     def ceph(self, *words: str) -> str:
@@ -175,8 +176,13 @@ class Ceph(System):
         self.ceph("osd", "unset", "nodown")
 
     def drop_caches(self) -> None:
-        """Of the OSD that serves the reads."""
-        self.ceph("daemon", f"/run/ceph-osd.{SITES.index(HERE)}.asok", "cache", "drop")
+        self.ceph("tell", "osd.*", "cache", "drop")
+
+    def prepare_reads(self) -> None:
+        """A replica serves an object only once a later write to its placement group has told it that the object is
+        stable. In a real cluster other guests see to that."""
+        self.call(HERE, "rados", "-p", POOL, "bench", "60", "write", "-b", "4096", "-t", "32", "--no-cleanup",
+                  "--max-objects", str(8 * GROUPS))
 
 
 class TunedCeph(Ceph):

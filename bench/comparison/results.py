@@ -1,8 +1,9 @@
 """The kept figures, their table and their chart.
 
-The file is {system: {"version": text, "workloads": {name: {"turns": [figures], "fio": [reports], ...}}}}."""
+The file is {system: {"version": text, "cores": number, "workloads": {name: {"turns": [figures], "fio": [reports], ...}}}}."""
 
 import json
+import math
 import os
 import statistics
 from typing import Any
@@ -38,7 +39,7 @@ def save(path: str, results: Results) -> None:
 
 def rows(results: Results) -> list[tuple[Workload, dict[str, float]]]:
     """The median of each system that has one. Commits stand by their distance."""
-    names = sorted(WORKLOADS, key=lambda name: WORKLOADS[name].rtt_ms if name.startswith("commit") else float("inf"))
+    names = sorted(WORKLOADS, key=lambda name: WORKLOADS[name].rtt_ms if name.startswith("commit") else math.inf)
     found = [(WORKLOADS[name], {system: statistics.median(results[system]["workloads"][name]["turns"])
                                 for system in LABELS if name in results.get(system, {}).get("workloads", {})})
              for name in names]
@@ -68,16 +69,15 @@ def table(results: Results) -> str:
 
 
 def verdict(workload: Workload, figures: dict[str, float]) -> str:
-    best = (min if workload.less_is_better else max)(figures, key=lambda system: figures[system])
-    if OURS not in figures or best == OURS:
-        return ""
-    times = max(figures[best], figures[OURS]) / min(figures[best], figures[OURS])
-    return f"we lose to {LABELS[best].partition(',')[0]}" if times > EVEN else ""
+    ours = figures.get(OURS, math.nan)
+    winners = {LABELS[system].partition(",")[0] for system, value in figures.items()
+               if (ours / value if workload.less_is_better else value / ours) > EVEN}
+    return f"lost to {', '.join(sorted(winners))}" if winners else ""
 
 
 def panel(p: Picture, x: float, y: float, width: float, workload: Workload, figures: dict[str, float], systems: list[str]) -> None:
     """Bars begin at zero, and each panel has its own scale."""
-    unit = "4 KiB a second" if workload.unit == "/s" else workload.unit
+    unit = "IOPS" if workload.unit == "/s" else workload.unit
     p.text(x, y, workload.title, FONT + 1, bold=True)
     p.text(x, y + 16, f"{unit}, {'less' if workload.less_is_better else 'more'} is better", FONT - 1, colour=GREY)
     p.text(x + width, y + 16, verdict(workload, figures), FONT - 1, "end", RED, bold=True)
@@ -96,12 +96,12 @@ def panel(p: Picture, x: float, y: float, width: float, workload: Workload, figu
 def chart(results: Results) -> str:
     """On its own white ground, so that it is the same on a dark page."""
     p, systems = Picture(WIDTH), [system for system in LABELS if system in results]
-    title = "One guest's disk, with three sites emulated on one small machine"
+    title = f"One guest's disk. Three sites, emulated on one machine with {results[systems[0]]['cores']} cores"
     p.text(MARGIN, 28, title, FONT + 5, bold=True)
     p.text(MARGIN, 48, f"Links of 1 Gbit/s, with {RTT_MS} ms of round trip unless a panel says otherwise. "
            "Each panel has its own scale, from zero.", FONT)
     for i, system in enumerate(systems):
-        x, y = MARGIN + i % 2 * (WIDTH / 2 - MARGIN - 30), 72.0 + i // 2 * 19
+        x, y = MARGIN + i % 2 * (WIDTH / 2 - MARGIN), 72.0 + i // 2 * 19
         p.box(x, y - 11, 18, 12, LEGEND[system][0])
         p.text(x + 24, y, LEGEND[system][1].format(results[system]["version"]), FONT - 1)
     top, step, height = 128.0, (WIDTH - MARGIN) / COLUMNS, 54 + len(systems) * (BAR + 2)

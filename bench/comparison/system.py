@@ -47,11 +47,11 @@ class Sites:
             for direction in (0, 1):
                 self.network.wan.set(link.name, direction, loss=1)
 
-    def bytes_sent(self) -> int:
-        """From the guest's site to the others."""
+    def traffic(self, inward: bool = False) -> int:
+        """Bytes between the guest's site and the others."""
         topology, counts = self.network.topology, self.network.wan.show()
         router = topology.sites[HERE].router
-        return sum(counts[link.name][link.ends.index(router)]["bytes"] for link in topology.links_of(router))
+        return sum(counts[link.name][link.ends.index(router) ^ inward]["bytes"] for link in topology.links_of(router))
 
     @staticmethod
     def bytes_read() -> int:
@@ -77,6 +77,7 @@ class System(abc.ABC):
 
     replicated = True       # it outlives a site, and has snapshots
     flushed = True          # writes are durable after a flush. Else each one is when it returns
+    must_read_here = False  # it is set up wrongly if reads cross a link
     read_ahead: list[str] = []      # fio's options for small sequential reads
     fill_depth = 16         # of fio, while it writes an image whole
 
@@ -103,6 +104,9 @@ class System(abc.ABC):
 
     def expect_failures(self) -> None:
         """Before a site is cut off."""
+
+    def prepare_reads(self) -> None:
+        """After writes."""
 
     def drop_caches(self) -> None:
         """Of data."""

@@ -15,7 +15,7 @@ SNAPSHOTS, KEPT = 10, 5
 BULK = ["--bs=4M", "--iodepth=8"]
 
 
-class Flattered(Failure):
+class Doubtful(Failure):
     """The figure is not to be trusted."""
 
 
@@ -27,7 +27,7 @@ class Figure(NamedTuple):
 def rate(side: Report) -> float:
     """Bytes a second."""
     if not side["io_bytes"]:
-        raise Flattered("no request ended in time; give a longer RUNTIME")
+        raise Doubtful("no request ended in time; give a longer RUNTIME")
     return float(side["io_bytes"] / side["runtime"] * 1e3)
 
 
@@ -36,7 +36,7 @@ class Guest:
 
     def __init__(self, system: System) -> None:
         self.system, self.sites, self.is_aged = system, system.sites, False
-        self.runtime = ""
+        self.runtime, self.has_written = "", False
         self.small, self.bulk = (system.create(name, self.sites.image_bytes) for name in ("small", "bulk"))
         for image in (self.small, self.bulk):
             report = self.writer(image, "--rw=write", "--bs=4M", f"--iodepth={system.fill_depth}").report()
@@ -48,6 +48,7 @@ class Guest:
         return workload.measure(self)
 
     def writer(self, image: list[str], *options: str) -> Job:
+        self.has_written = True
         return Job(self.system, [*image, *options, *(["--end_fsync=1"] if self.system.flushed else [])])
 
     def committer(self, image: list[str], *options: str) -> Job:
@@ -60,18 +61,18 @@ class Guest:
         count, after = report["write"]["total_ios"], self.sites.flushes()
         ms = 1e3 * PAGE / rate(report["write"])
         if ms < 0.98 * self.sites.rtt_ms:
-            raise Flattered(f"a commit took {ms:.1f} ms, less than the way to another site")
+            raise Doubtful(f"a commit took {ms:.1f} ms, less than the way to another site")
         if before is not None and after is not None and after - before < count:
-            raise Flattered(f"{count} commits made only {after - before} flushes of the disk")
+            raise Doubtful(f"{count} commits made only {after - before} flushes of the disk")
         return Figure(ms, [report])
 
     def writes(self, image: list[str], unit: int, *options: str) -> Figure:
         """Units a second, until the last flush has returned. No page is written twice."""
-        before = self.sites.bytes_sent()
+        before = self.sites.traffic()
         report = self.writer(image, self.runtime, *options).report()
-        sent, written = self.sites.bytes_sent() - before, report["write"]["io_bytes"]
+        sent, written = self.sites.traffic() - before, report["write"]["io_bytes"]
         if sent < written:
-            raise Flattered(f"of {written} bytes only {sent} have left the site")
+            raise Doubtful(f"of {written} bytes only {sent} have left the site")
         return Figure(rate(report["write"]) / unit, [report])
 
     def copy(self) -> Figure:
@@ -79,12 +80,18 @@ class Guest:
 
     def reads(self, unit: int, *options: str) -> Figure:
         """Units a second. No page is read twice."""
+        if self.has_written:
+            self.system.prepare_reads()
+            self.has_written = False
         self.system.drop_caches()
-        before = self.sites.bytes_read()
+        before, received = self.sites.bytes_read(), self.sites.traffic(inward=True)
         report = Job(self.system, [*self.bulk, self.runtime, *options]).report()
         from_disk, read = self.sites.bytes_read() - before, report["read"]["io_bytes"]
         if from_disk < 0.9 * read:
-            raise Flattered(f"of {read} bytes only {from_disk} came from the disk")
+            raise Doubtful(f"of {read} bytes only {from_disk} came from the disk")
+        received = self.sites.traffic(inward=True) - received
+        if self.system.must_read_here and received > MIB + 0.2 * read:
+            raise Doubtful(f"of {read} bytes {received} came from other sites, though this one has a replica")
         return Figure(rate(report["read"]) / unit, [report])
 
     def scan(self) -> Figure:
@@ -95,7 +102,7 @@ class Guest:
         try:
             figure = self.commits()
             if not copy.running():
-                raise Flattered("the copy ended before the commits")
+                raise Doubtful("the copy ended before the commits")
         finally:
             copy.stop()
         return Figure(figure.value, [*figure.reports, copy.report()])
@@ -110,6 +117,7 @@ class Guest:
                 self.system.delete_snapshot("bulk", f"s{number - KEPT}")
             self.writer(self.bulk, "--rw=randwrite", "--bs=4k", "--iodepth=32",
                         f"--io_size={self.sites.image_bytes // PAGE // 100 * PAGE}").report()
+        self.system.wait_idle()
         self.is_aged = True
 
     def after_a_snapshot(self) -> Figure:
@@ -124,7 +132,7 @@ class Guest:
         time.sleep(2)
         self.sites.cut_off()
         if not job.running():
-            raise Flattered("the commits ended before the cut")
+            raise Doubtful("the commits ended before the cut")
         report = job.report()
         return Figure(max(report["write"]["lat_ns"]["max"], report["sync"]["lat_ns"]["max"]) / 1e9, [report])
 
