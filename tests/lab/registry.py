@@ -191,7 +191,7 @@ TESTS = [
 
     *script("story/story.py",
             soak("story",
-                 "guests on the mount, NFS and NBD go through an upgrade, snapshots, migrations, lost machines and a restore",
+                 "guests on the mount, NFS and NBD age, and go through an upgrade, the trash, backups, lost machines and a restore",
                  words=PREVIOUS),
             needs="qemu-system-x86_64"),
     *script("story/story_load.py",

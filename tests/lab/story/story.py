@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Everything together, with TLS over lossy links and by the commands of the manual. A cluster of an earlier release is
-upgraded under running guests. These use the mount, NFS and NBD, some with local durability, and then get scheduled snapshots in
-quick motion. They migrate, and go through a replaced disk, a replaced machine, a lost site and a restore of the catalog.
-Every disk and snapshot is compared with a model (disk_model.py).
+"""Everything together, with TLS over lossy links and by the commands of the manual. The guests of an earlier release use the
+mount, NFS and NBD, some with local durability, and get scheduled snapshots in quick motion. The cluster is upgraded under them.
+They migrate, and go through a rebuild, the trash, a restore from a backup, a replaced disk, a replaced machine, a lost site and a
+restore of the catalog. Every disk, snapshot and backup is compared with a model (disk_model.py).
 
 usage: story.py BINDIR DIRECTORY RELEASE
 """
 
+import contextlib
 import os
 import re
 import sys
@@ -19,11 +20,16 @@ from lab.install.page_reader import mount_disk
 from lab.released.upgrading import NEW_LEVEL, programs_of
 from lab.story import story_world
 from lab.story.disk_model import PAGE
-from lab.story.story_guests import LAG, digest, read
-from lab.story.story_world import CONFIG, PACE, SITES, World, say
+from lab.story.story_backups import TARGET, Backups
+from lab.story.story_guests import KEEP, LAG, PATIENCE, Timer, digest, read
+from lab.story.story_world import CONFIG, PACE, SITES, SNAPSHOT_EVERY, World, say
 from cluster import Failure
 
 PROGRAMS = ("distcloud", "distcloud-hint", "distcloud-core", "distcloud-access")
+AGE = 24    # scheduled snapshots of each guest before the upgrade
+SECOND_DISK, SECOND_CORE = "/srv/disk2", 12
+# From then on ext4 fails every request, and writes nothing back.
+SHUT_DOWN = "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))"
 
 
 def put_programs(host, bindir):
@@ -34,6 +40,8 @@ def put_programs(host, bindir):
 
 
 class Story(World):
+    backups = named_at = None
+
     def named(self, names):
         return [thing for name in names.split() for thing in self.hosts + self.guests if thing.name == name]
 
@@ -50,15 +58,17 @@ class Story(World):
         self.timer.use(self.hosts)
         self.all_go_on()
         self.timer.goes_on()
-        for guest in self.guests:
-            guest.take(self.hosts[0], name)
-        say(f"=== {name}: {sum(guest.compare_snapshots(self.hosts[-1]) for guest in self.guests)} snapshots are as they were")
+        self.for_all(lambda guest: guest.take(self.hosts[0], name))
+        say(f"=== {name}: {sum(self.for_all(lambda guest: guest.compare_snapshots(self.hosts[-1])))} snapshots are as they were")
 
     def begin_with(self, old):
         first, second, third = (self.install(f"st{n}", site) for n, site in enumerate(SITES, 1))
         for host in self.hosts:
             put_programs(host, old)
         self.bootstrap()
+        mount_disk(first, SECOND_DISK, "14G")
+        self.type(first, f"distcloud disk add --yes {SECOND_DISK}")
+        self.healthy()
         for host in self.hosts:
             self.serve_nfs(host)
         self.new_guest("web", "mount", first, form="qcow2")
@@ -70,10 +80,32 @@ class Story(World):
         expect(self.status()["level"] < NEW_LEVEL, "the cluster has today's level from the start")
         self.type(first, "distcloud status; distcloud cert show", (0, 1))
 
+    def age(self):
+        self.timer = Timer(self.guests, self.hosts, SNAPSHOT_EVERY)
+        self.for_all(lambda guest: self.timer.age(guest, AGE))
+        self.timer.begin()
+        say(f"=== aged: each guest has had {AGE} scheduled snapshots")
+
+    def disks_listed(self, said):
+        return all(path.removeprefix("/datastore") in said for guest in self.guests for path in guest.paths())
+
+    def try_new_commands(self):
+        """Before the upgrade is finished, each has to name the upgrade. The list may work instead."""
+        for words, is_right in (("image list", self.disks_listed), ("trash list", None), ("trash restore /datastore/vm/web", None),
+                                ("trash purge --yes", None), ("policy set --trash 7d", None)):
+            said = self.hosts[0].run(f"distcloud {words} 2>&1 || echo exit code $?", seconds=PATIENCE)
+            refuses = said.endswith("exit code 2\n") and "upgrade" in said
+            works = "exit code" not in said and is_right and is_right(said)
+            expect(works or refuses, f"distcloud {words} says:\n{said}")
+
     def upgrade(self):
         first = self.hosts[0]
         for host in self.hosts:
             put_programs(host, self.sites.bindir)
+        self.backups = Backups(self)
+        self.type(first, f"distcloud backup schedule /datastore/vm --each --to {TARGET} --keep 14", (1,))   # it has no timer
+        self.backups.run("first")
+        self.try_new_commands()
 
         def safe_step():
             plan = first.json("upgrade")
@@ -81,12 +113,16 @@ class Story(World):
         while (plan := self.wait("a safe step", safe_step, 0.5))["next"] == "restart":
             (server,) = (server for server in plan["servers"] if server["id"] == plan["server"])
             say(f"restarting {server['kind']} server {server['id']}")
-            self.restart(self.hosts[server["id"] // 10 - 1], server["kind"])
+            self.restart(self.hosts[server["id"] // 10 - 1], "core2" if server["id"] == SECOND_CORE else server["kind"])
             self.all_go_on()
             self.healthy()
+            self.try_new_commands()
+            if server["id"] == 19:      # that of the job's machine
+                self.backups.run()
         self.type(first, "distcloud upgrade --finish")
         self.wait("today's level", lambda: self.status().get("level") == NEW_LEVEL)
-        self.schedule_snapshots()
+        self.type(first, "distcloud policy set --rebuild-after 15s; distcloud policy set --trash 7d")
+        expect(self.disks_listed(self.type(first, "distcloud image list")), "a disk is not listed")
         self.chapter_ends("upgraded")
 
     def use_more_features(self):
@@ -110,6 +146,53 @@ class Story(World):
             say(f"{guest.name} migrates from {guest.host.name} to {host.name}")
             guest.migrate(host)
         self.chapter_ends("migrated")
+
+    def blocks_on(self, server, paths):
+        rows = [row for path in paths for row in self.hosts[0].json(f"file show {path}")["blocks"]]
+        return sum(row["blocks"] or 0 for row in rows if row["server"] == server)
+
+    def rebuild(self):
+        """Between the failure and the three copies, commands only look. The disk is in the home of a local guest."""
+        first, disks = self.hosts[0], [path for guest in self.guests for path in guest.paths()]
+        lost, others = (self.blocks_on(server, disks) for server in (SECOND_CORE, 11))
+        expect(lost, "the second disk has no block of a guest")
+        with self.trouble():
+            first.run(f'mountpoint -q {SECOND_DISK}; python3 -c "{SHUT_DOWN}" {SECOND_DISK}')
+            say(f"a disk with {lost} blocks of running guests has died")
+
+            def is_rebuilt():
+                status = self.status()
+                return status.get("health") == "healthy" and any(check["code"] == "rebuilt" for check in status["checks"])
+            self.wait("the rebuild", is_rebuilt)
+        expect("three copies in three sites" in self.type(first, "distcloud status | grep -v '^ '"), "a copy is missing")
+        expect(self.blocks_on(11, disks) >= lost + others, "the site's other disk lacks blocks")
+        self.type(first, f"distcloud disk remove --yes {SECOND_DISK}")
+
+    @contextlib.contextmanager
+    def deleted(self, guest):
+        """Another site's machine restores it, with its snapshots and its schedule."""
+        with self.timer.without(guest):
+            self.type(self.hosts[0], f"rm -r {guest.directory}; test ! -e {guest.directory}")
+            yield
+            guest.check()
+            self.type(self.hosts[1], f"distcloud trash list {guest.directory} | tail -n 1; distcloud trash restore {guest.directory}")
+            guest.compare_snapshots(self.hosts[0])
+
+    def delete_and_rebuild(self):
+        """One guest lies in the trash during the rebuild. Another runs on while it is deleted, and is a clone's origin."""
+        web, db = self.named("web db")
+        with self.deleted(db):
+            db.goes_on(10)
+        web.shut_down()
+        with self.deleted(web):
+            self.rebuild()
+            self.timer.goes_on()
+        with web.checking:
+            web.compare(self.hosts[0])
+        web.start(web.host)
+        self.backups.run()
+        self.backups.replace(*self.named("shop"))
+        self.chapter_ends("rebuilt")
 
     def replace_a_disk(self):
         """It is in the home of guests with local durability."""
@@ -191,6 +274,8 @@ class Story(World):
             heir = self.join("st5", old.site)
             for name in ("st2", "hv"):
                 self.type(heir, f"distcloud machine remove --yes {name}")
+        self.backups.run(shop="first")
+        self.named_at = time.time()
         local[0].migrate(heir)
         self.chapter_ends("new-site")
 
@@ -221,6 +306,8 @@ class Story(World):
         """All hint servers lose their directories under running guests. The source is a core server's image."""
         first, *others = self.hosts
         self.timer.end()
+        self.wait("an image that is younger than the last backup", lambda: first.json(
+            "catalog verify $(ls -d /srv/distcloud/backups/* | tail -n 1)").get("time_ms", 0) > 1000 * self.named_at)
         for guest in self.guests:       # after the source, unless a new one comes just now
             guest.take(first, "young")
             guest.delete(first, "migrated")
@@ -240,7 +327,7 @@ class Story(World):
         voters = [host.run(f"sed -n 's/^hint = //p' {CONFIG}").split()[0] for host in others]
         self.type(first, f"distcloud vote add {' '.join(voters)}")
         findings = {line.split()[0] for line in self.type(first, f"grep -v '^#' {report}", (0, 1)).splitlines()}
-        expect(findings <= {"found", "deleted", "damaged", "size"}, f"with all disks, the report has {findings}")
+        expect(findings <= {"found", "deleted", "damaged", "size", "trash"}, f"with all disks, the report has {findings}")
         found = {}
         for path in first.run("find /datastore -path '/datastore/lost+found/*' -type f").splitlines():
             found.setdefault(digest(*read(first, path)).content, []).append(path)
@@ -251,6 +338,16 @@ class Story(World):
         self.type(first, "distcloud catalog finish")
         self.timer.begin()
         self.chapter_ends("restored")
+        self.backups.run("catalog-restored")
+
+    def hand_schedules_over(self):
+        """From now on they go by the cluster's clock, so each has one more turn."""
+        self.timer.end()
+        for guest in self.guests:
+            self.hosts[0].run(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", (1,))    # it has no timer
+        self.for_all(lambda guest: self.timer.run_schedule(guest, self.hosts[1], self.hosts[2]))
+        self.wait("status to be content with the schedules",
+                  lambda: not any(check["code"].startswith("schedule") for check in self.status()["checks"]))
 
     def plant_a_difference(self):
         """One page of a disk goes back to what an old snapshot has."""
@@ -272,13 +369,17 @@ def test(sites):
     story = Story(sites)
     story.begin_with(sites.old_programs)
     story.use_more_features()
+    story.age()
     story.upgrade()
     story.migrate()
+    story.delete_and_rebuild()
     story.replace_a_disk()
     story.replace_a_machine()
     story.lose_a_site()
     story.restore()
+    story.hand_schedules_over()
     story.compare_all()
+    story.backups.compare_all()
     story.type(story.hosts[0], "distcloud status")
     story.plant_a_difference()
     story.verdict()

@@ -1,6 +1,8 @@
 """Guests that commit all the time and note it in their models, and a timer that takes their snapshots and checks them."""
 
 import collections
+import contextlib
+import functools
 import glob
 import hashlib
 import io
@@ -15,7 +17,7 @@ import time
 import traceback
 
 from lab.install.cities import expect
-from lab.snapshots.images import NOT_YET
+from lab.snapshots.images import NOT_YET, is_not_yet
 from lab.story.disk_model import PAGE, Model, Step, page_of, write_numbers, writes_in
 from lab.story.virtio_machine import FLUSH, READ, WRITE, WRITE_ZEROES, Request, VirtioMachine
 from cluster import Failure, run, wait_for
@@ -25,6 +27,7 @@ RUN_MAX = 20        # pages of a request
 PATIENCE = 900      # seconds, after which something hangs
 KEEP = 3
 LAG = 1
+BEHIND = 20_000     # hours, at which the timer's clock begins. So its snapshots are older than those of the cluster's clock
 
 Digest = collections.namedtuple("Digest", "content size")     # content: without the zeros at its end
 
@@ -256,23 +259,53 @@ class Timer(Worker):
         with self.in_turn:
             self.hosts = list(hosts)
 
+    @contextlib.contextmanager
+    def without(self, guest):
+        with self.in_turn:
+            self.guests.remove(guest)
+        yield
+        self.guests.append(guest)
+
     def pause(self):
         return self.every
 
     def turn(self):
         self.hours += 1
-        guest = self.guests[self.hours % len(self.guests)]
-        with self.in_turn, guest.checking:
-            if not guest.has_crashed:
-                self.run_schedule(guest, random.choice(self.hosts), random.choice(self.hosts))
+        with self.in_turn:
+            guest = self.guests[self.hours % len(self.guests)]
+            with guest.checking:
+                if not guest.has_crashed:
+                    self.run_schedule(guest, random.choice(self.hosts), random.choice(self.hosts))
+
+    def command(self, guest, host, hours):
+        return host.run(f"LD_PRELOAD='{self.library} libc.so.6' FAKETIME={hours - BEHIND:+}h FAKETIME_DONT_FAKE_MONOTONIC=1 "
+                        f"NO_FAKE_STAT=1 distcloud snapshot run {guest.directory} 2>&1 && echo done", (0, 1, 2), PATIENCE)
+
+    def age(self, guest, turns):
+        """Before it begins: a schedule by 0.3.0's command, and its turns, with commits between them. Only the snapshots
+        that stay are read: the last ones, and one from the middle."""
+        guest.host.says(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", "let cron call", well=(1,))
+
+        def has_run(hours):
+            said = self.command(guest, guest.host, hours)
+            expect(said.endswith("done\n") or is_not_yet(said), said)
+            return said.endswith("done\n")
+        for hours in range(-turns, 0):
+            guest.goes_on(1)
+            before = guest.model.progress
+            wait_for(f"a turn of {guest.name}", functools.partial(has_run, hours), PATIENCE, 1)
+            if hours >= -KEEP:
+                guest.note_snapshot(guest.host, max(name for name in guest.listed(guest.host) if name.startswith("hourly-")), before)
+            if hours == -turns // 2:
+                guest.take(guest.host, "aged")
+        expect(guest.listed(guest.host) == set(guest.snapshots), f"the schedule of {guest.name} has not pruned the others")
 
     def run_schedule(self, guest, host, reader):
         older = sorted(name for name in guest.snapshots if name.startswith("hourly-"))
         if len(older) >= KEEP:
             guest.compare_snapshot(reader, older[0])
         before, excused = guest.model.progress, self.expects_refusals
-        said = host.run(f"LD_PRELOAD='{self.library} libc.so.6' FAKETIME=+{self.hours}h FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 "
-                        f"distcloud snapshot run {guest.directory} 2>&1 && echo done", (0, 1, 2), PATIENCE)
+        said = self.command(guest, host, self.hours)
         names = guest.listed(reader)
         new, gone = sorted(names - set(guest.snapshots)), set(guest.snapshots) - names
         for name in new:

@@ -9,6 +9,7 @@ import re
 import shutil
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from lab.install import cities as world
 from lab.install.cities import expect, tokens_in
@@ -114,7 +115,8 @@ class World:
             return
         owner = host.run(f"stat -c '--reuid %u --regid %g' /proc/$(cat /run/distcloud/{name}.pid)").strip()
         host.stop(name)
-        host.run(f"setsid setpriv {owner} --clear-groups {START.format(name)}")
+        start = START.format(name).replace(name, name.rstrip("0123456789"), 1)     # the program of core2 is that of core
+        host.run(f"setsid setpriv {owner} --clear-groups {start}")
 
     def status(self):
         return self.hosts[0].json("status")
@@ -156,9 +158,13 @@ class World:
         if self.timer:
             self.timer.check()
 
+    def for_all(self, action):
+        """For all guests at once, since most of it is waiting for other sites."""
+        with ThreadPoolExecutor(len(self.guests)) as pool:
+            return list(pool.map(action, self.guests))
+
     def all_go_on(self):
-        for guest in self.guests:
-            guest.goes_on()
+        self.for_all(Guest.goes_on)
 
     @contextlib.contextmanager
     def trouble(self):
@@ -174,9 +180,7 @@ class World:
         for guest in self.guests:
             guest.shut_down()
         for host in self.hosts:
-            for guest in self.guests:
-                guest.compare(host)
-                guest.compare_snapshots(host)
+            self.for_all(lambda guest, host=host: (guest.compare(host), guest.compare_snapshots(host)))
 
     def verdict(self):
         """On what has not stopped the run."""
