@@ -18,6 +18,13 @@ INTERRUPTED = 128
 Report = dict[str, Any]
 
 
+def side_by_side(options: list[str], size: int) -> list[str]:
+    """In place of a depth, as many jobs of depth 1, each with its part of the image."""
+    depth = next((int(word.partition("=")[2]) for word in options if word.startswith("--iodepth=")), 1)
+    return [*options, "--iodepth=1", f"--numjobs={depth}", f"--size={size // depth}", f"--offset_increment={size // depth}",
+            "--group_reporting"]
+
+
 class Job:
     """It has opened its image when the constructor returns."""
 
@@ -28,6 +35,8 @@ class Job:
         self.system, name = system, f"fio{Job.count}"
         self.base = f"{system.sites.directory}/{name}"
         writes = any(option in options for option in ("--rw=write", "--rw=randwrite"))
+        if not system.queues:
+            options = side_by_side(options, system.sites.image_bytes)
         argv = ["env", "-C", tree.WORK, "fio", "--output-format=json", f"--output={name}.json", f"--name={name}", f"--randseed={Job.count}",
                 f"--size={system.sites.image_bytes}", f"--exec_prerun=touch {name}.began", *PAGES,
                 f"--do_verify={int(not writes)}", *options]

@@ -25,7 +25,7 @@ EXPORT {{
 
 class Ganesha(System):
     replicated = flushed = False
-    fill_depth = 1      # fio's NFS engine gives up what is under way when a job ends, and does not count it
+    queues = False      # fio's NFS engine drops what is under way when a job ends, and may then hang
 
     def start(self) -> str:
         self.export, self.address = pathlib.Path(self.sites.directory, "export"), self.network.address(NEAR)

@@ -79,7 +79,7 @@ class System(abc.ABC):
     flushed = True          # writes are durable after a flush. Else each one is when it returns
     must_read_here = False  # it is set up wrongly if reads cross a link
     read_ahead: list[str] = []      # fio's options for small sequential reads
-    fill_depth = 16         # of fio, while it writes an image whole
+    queues = True           # fio's engine for it can have several requests under way
 
     def __init__(self, sites: Sites) -> None:
         self.sites, self.network = sites, sites.network

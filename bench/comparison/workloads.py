@@ -39,7 +39,7 @@ class Guest:
         self.runtime, self.has_written = "", False
         self.small, self.bulk = (system.create(name, self.sites.image_bytes) for name in ("small", "bulk"))
         for image in (self.small, self.bulk):
-            report = self.writer(image, "--rw=write", "--bs=4M", f"--iodepth={system.fill_depth}").report()
+            report = self.writer(image, "--rw=write", "--bs=4M", "--iodepth=16").report()
             if report["write"]["io_bytes"] != self.sites.image_bytes:
                 raise Failure(f"fio wrote only {report['write']['io_bytes']} bytes of an image")
 
