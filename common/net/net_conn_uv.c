@@ -156,7 +156,7 @@ static void take_pong(struct conn *c, const struct msg *m)
 
 		if (!tcp.delivers && conn_unwritten(c) == 0)
 			outbox_link_empty(&c->out);
-		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), tcp.resent_bytes, tcp.queued);
+		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), tcp.resent_bytes, tcp.rtt);
 		far_watch_loss(c);
 		conn_queued(c);
 	}

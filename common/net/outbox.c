@@ -374,9 +374,9 @@ void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now)
 }
 
 void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
-                     nsec_t queued)
+                     nsec_t rtt)
 {
-	const struct window_answer answer = {(nsec_t)pong->id, pong->pong.arrived, now, wall, resent, queued};
+	const struct window_answer answer = {(nsec_t)pong->id, pong->pong.arrived, now, wall, resent, rtt};
 
 	if (pong->pong.site)
 		o->peer_site = pong->pong.site;

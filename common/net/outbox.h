@@ -37,9 +37,9 @@ MUST_CHECK int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit
 void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now);
 void outbox_ping(struct outbox *o, nsec_t now);
 void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
-/* `resent` and `queued` are TCP's, as in struct window_answer. */
+/* `resent` and `rtt` are TCP's, as in struct window_answer. */
 void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
-                     nsec_t queued);
+                     nsec_t rtt);
 void outbox_hold(struct outbox *o, uint64_t bytes, nsec_t now); /* as window_hold() */
 void outbox_link_empty(struct outbox *o);                       /* as window_link_empty() */
 /* Sends everything, whatever the window says: the connection is about to end. */

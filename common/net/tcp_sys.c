@@ -50,7 +50,7 @@ void tcp_get_counts(int fd, struct tcp_counts *out)
 		.delivers = info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0,
 		.resent_bytes = (uint64_t)info.tcpi_total_retrans * info.tcpi_snd_mss,
 		.held_bytes = (uint64_t)info.tcpi_sacked * info.tcpi_snd_mss,
-		.queued = (nsec_t)(info.tcpi_rtt - MIN(info.tcpi_rtt, info.tcpi_min_rtt)) * 1000,
+		.rtt = (nsec_t)info.tcpi_rtt * 1000,
 	};
 }
 

@@ -25,6 +25,6 @@ struct tcp_counts { /* of what this end has sent; zero if the kernel does not te
 	bool delivers;          /* something is not sent or not acknowledged yet */
 	uint64_t resent_bytes;  /* roughly */
 	uint64_t held_bytes;    /* have arrived, and wait there for a lost packet */
-	nsec_t queued;          /* by how much its smoothed round trip exceeds the shortest */
+	nsec_t rtt;             /* smoothed */
 };
 void tcp_get_counts(int fd, struct tcp_counts *out);

@@ -373,7 +373,8 @@ void window_answered(struct window *w, const struct window_answer *a)
 	if (a->wall / PERIOD != w->period)
 		begin_period(w, a->wall / PERIOD);
 	w->resent = a->resent;
-	w->queued = a->queued;
+	/* Not by TCP's shortest round trip, which stays for five minutes after the route has become longer. */
+	w->queued = MAX(a->rtt - base_of(w).round, 0);
 	if (overflows(w))
 		brake(w, mark, trip);
 	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {

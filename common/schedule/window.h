@@ -27,7 +27,7 @@ struct window {                  /* read-only outside window.c */
 	unsigned first, marks;
 	nsec_t marked_at;
 	uint64_t resent;             /* as of the last answer */
-	nsec_t queued;               /* ... too */
+	nsec_t queued;               /* ... too: in routers, by TCP's round trip */
 	unsigned lossy;              /* the share of recent rounds that lost a packet, in 256ths */
 	struct window_trip base[2];  /* the shortest since `base_since`, and for half a minute before */
 	nsec_t base_since;
@@ -84,6 +84,6 @@ struct window_answer {           /* the first two come from the peer, and may be
 	nsec_t now;
 	uint64_t wall;               /* ns since 1970 */
 	uint64_t resent;             /* bytes that TCP has retransmitted so far */
-	nsec_t queued;               /* in routers, by TCP's own round trips, to which a loss adds nothing */
+	nsec_t rtt;                  /* TCP's own, to which a loss adds nothing; 0: it does not say */
 };
 void window_answered(struct window *w, const struct window_answer *a);

@@ -74,7 +74,7 @@ static void turn(struct sender *s)
 		if (net.free_at + net.rtt <= net.now)
 			window_link_empty(&s->w);
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
-		                                               (uint64_t)net.now, s->resent, queued});
+		                                               (uint64_t)net.now, s->resent, net.rtt + queued});
 		s->first = (s->first + 1) % WINDOW_MARKS;
 	}
 	for (unsigned n = 0; net.in_order && n < s->marks; n++)
@@ -292,6 +292,18 @@ Test(window, takes_random_loss_for_no_overflow)
 		run(2);
 		cr_expect_geq(run(8), 93);
 	}
+}
+
+Test(window, fills_a_longer_route_that_loses_packets)
+{
+	begin(1000, 10, 1);
+	run(2);
+	net.rtt = 40 * NSEC_MSEC;
+	run(70);
+	net.loss_permille = 10;
+	net.in_order = true;
+	run(4);
+	cr_expect_geq(run(16), 90);
 }
 
 Test(window, takes_the_wait_for_a_lost_packet_for_no_queue)
