@@ -24,6 +24,7 @@ from .servers import NetCluster
 from .story import Round, Story
 
 START_SECONDS, HEALTHY_SECONDS, END_SECONDS = 120, 180, 120
+INCIDENT_SECONDS = 20
 
 
 def lab(drill, rundir, bindir):
@@ -211,14 +212,23 @@ class Engine:
             self.beside.pop().join(END_SECONDS)
         last = max((end for _, end in rnd.events.values()), default=rnd.end)
         rnd.healthy = self.wait_healthy(last)
-        if any(e.words.startswith("incident ") for e in drill.expectations):
-            rnd.incidents = evidence.incidents(self.cluster, time.monotonic() - rnd.first_event)
+        self.collect_incidents(rnd)
         for name, (began, log, _) in rnd.collected.items():
             self.end(f"{name}-{number}")
             ops = oplog.read(log)
             rnd.collected[name] = (began, log, ops[-1].end if ops else began)
         for name, before in takeovers.items():
             losses.measure(self.story, rnd, drill.workers[name], self.last_takeover(drill.workers[name]) != before)
+
+    def collect_incidents(self, rnd: Round) -> None:
+        """A hint server that was cut off tells its own view, until the others have closed their record and sent it."""
+        asked = [e for e in self.drill.expectations if e.words.startswith("incident ")]
+        end = time.monotonic() + INCIDENT_SECONDS
+        while asked:
+            rnd.incidents = evidence.incidents(self.cluster, time.monotonic() - rnd.first_event)
+            if all(e.look(self.story, rnd)[0] for e in asked) or time.monotonic() > end:
+                return
+            time.sleep(1)
 
     def last_takeover(self, heir: Worker) -> object:
         group = self.drill.workers[heir.values["of"]].values["group"]
