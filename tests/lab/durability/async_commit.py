@@ -36,7 +36,7 @@ COMMIT_RECORD = bytes.fromhex("c03b3998" "00000002")
 # For each disk, the words that differ from the page's.
 DISKS = {"vda": {"vdb": "vda", "/data": "/vda", "o journal_data": "o journal_data_writeback", "=journal\n": "=writeback\n"},
          "vdb": {}}
-WITH_CHECKSUMS = {"vdb": "vdc", "/data": "/vdc", "-O ^metadata_csum ": ""}
+WITH_CHECKSUMS = {"vdb": "vdc", "/data": "/vdc", "-O ^metadata_csum ": "", "csum: 0": "csum: 1"}
 PLACES = {"vda": "/vda", "vdb": "/data", "vdc": "/vdc"}
 # Commit n replaces a file and appends to a log, with three calls of fsync.
 WRITER = ("(cd {place}; mkdir {round}; sync .; cd {round}; n=0; while n=$((n+1)); x={round}.$n,; "
