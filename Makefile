@@ -149,7 +149,7 @@ bench-neighbours: build
 
 # A guest's disk on distcloud, Ceph and NFS-Ganesha, in turns. SYSTEMS and WHAT choose: see `bench/measure peers`.
 bench-peers: programs
-	@.ci/install-packages
+	@.ci/install-packages --peers
 	@$(SUDO) env $(foreach name,SYSTEMS WHAT MIB RUNTIME TURNS RBD_CACHE,$(name)="$($(name))") bench/peers $(BUILD)/bin
 
 # The throughput of iozone's access patterns over the sizes of files and records, as pictures. MAX=16m: a quick look.

@@ -43,7 +43,7 @@ SETTINGS: Settings = {
         "rbd_cache_policy": os.environ.get("RBD_CACHE") or "writearound",
         "rbd_cache_writethrough_until_flush": "false",  # a guest has flushed long before
     },
-    # Only this policy reads ahead, but it writes more slowly. Ceph gets the better one for each workload.
+    # Only this policy reads ahead.
     "client.ahead": {
         "rbd_cache_policy": "writeback",
         "rbd_readahead_max_bytes": 4 << 20,
@@ -172,8 +172,9 @@ class Ceph(System):
     def delete_snapshot(self, image: str, name: str) -> None:
         self.call(HERE, "rbd", "snap", "rm", f"{POOL}/{image}@{name}")
 
-    def expect_failures(self) -> None:
+    def expect_failures(self) -> str:
         self.ceph("osd", "unset", "nodown")
+        return super().expect_failures()
 
     def drop_caches(self) -> None:
         self.ceph("tell", "osd.*", "cache", "drop")

@@ -3,7 +3,7 @@
 import json
 import os
 
-from cluster import Failure, run
+from cluster import Failure, run, wait_for
 from drill.servers import NetCluster
 
 from .system import HERE, System
@@ -39,6 +39,22 @@ class Distcloud(System):
 
     def wait_idle(self) -> None:
         self.cluster.wait_healthy()
+
+    def left_a_replica_out(self) -> bool:
+        return any(problem["code"] in ("files-stale", "blocks-stale") for problem in self.cluster.status()["problems"])
+
+    def expect_failures(self) -> str:
+        """The worse case: the site that is cut off has the catalog's leader."""
+        leader = wait_for("a leader of the catalog", self.cluster.leader)
+        if leader.site == HERE:
+            leader.stop()
+            wait_for("another leader", lambda: self.cluster.leader() not in (None, leader))
+            leader.start()
+            self.cluster.wait_healthy()
+            leader = wait_for("a leader of the catalog", self.cluster.leader)
+        if leader.site == HERE:
+            raise Failure("the catalog's leader stays in the guest's site")
+        return str(leader.site)
 
     def check_running(self) -> None:
         if self.cluster.crashed():

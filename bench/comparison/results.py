@@ -10,7 +10,8 @@ from typing import Any
 
 from drill.plot import BLUE, GREY, GRID, ORANGE, RED, Picture
 
-from .workloads import RTT_MS, WORKLOADS, Workload
+from .system import RTT_MS
+from .workloads import MIB, WORKLOADS, Workload, rate
 
 Results = dict[str, Any]
 OURS = "distcloud"
@@ -18,7 +19,7 @@ LABELS = {OURS: "distcloud", "ceph": "Ceph", "ceph-tuned": "Ceph, tuned", "nfs":
 LEGEND = {OURS: (BLUE, "distcloud {}: three copies, a commit waits for two"),
           "ceph": (ORANGE, "Ceph {}: three copies, a commit waits for all"),
           "ceph-tuned": (RED, "Ceph, tuned: all primaries in the guest's site, shorter timeouts"),
-          "nfs": (GREY, "NFS-Ganesha {}: one copy, in another site, not encrypted")}
+          "nfs": (GREY, "NFS-Ganesha {}: one far copy, synced writes, no client cache")}
 EVEN = 1.1              # figures within this factor are within the noise
 WIDTH, MARGIN, COLUMNS = 900.0, 16.0, 3
 FONT, BAR, NAMES, VALUES = 13.0, 15.0, 82.0, 62.0
@@ -50,21 +51,29 @@ def show(value: float) -> str:
     return f"{value:,.0f}" if value >= 99.5 else f"{value:.1f}" if value >= 0.995 else f"{value:.2f}"
 
 
-def lead(workload: Workload, figures: dict[str, float]) -> float | None:
-    """How many times distcloud is as fast as the better Ceph."""
-    theirs = [value for system, value in figures.items() if system.startswith("ceph")]
-    if OURS not in figures or not theirs:
+def lead(workload: Workload, figures: dict[str, float], systems: list[str]) -> float | None:
+    """How many times distcloud is as fast as the better Ceph. None if one that has run lacks the figure."""
+    cephs = [system for system in systems if system.startswith("ceph")]
+    if not cephs or not {OURS, *cephs} <= set(figures):
         return None
+    theirs = [figures[system] for system in cephs]
     return min(theirs) / figures[OURS] if workload.less_is_better else figures[OURS] / max(theirs)
+
+
+def copy_rate(system: Results) -> float:
+    """Of the copy beside the commits, whose report is the second of each turn."""
+    return statistics.median(rate(report["write"]) for report in system["workloads"]["beside"]["fio"][1::2]) / MIB
 
 
 def table(results: Results) -> str:
     systems = [system for system in LABELS if system in results]
     lines = [["workload", *(LABELS[system] for system in systems), "our speed, to the better Ceph's"], ["---"] * (len(systems) + 2)]
     for workload, figures in rows(results):
-        times = lead(workload, figures)
+        times = lead(workload, figures, systems)
         lines.append([f"{workload.title}, {workload.unit}", *(show(figures[s]) if s in figures else "" for s in systems),
-                      "" if times is None else f"**{times:.2f}**" if times < 1 else f"{times:.2f}"])
+                      "" if times is None else f"**{times:.2f}**" if times < 1 else f"{times:.{2 * (times < 100)}f}"])
+        if workload is WORKLOADS["beside"]:
+            lines.append(["that copy, MiB/s", *(show(copy_rate(results[s])) if s in figures else "" for s in systems), ""])
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 

@@ -14,8 +14,8 @@ from drill import net
 
 from . import tree
 
-HERE, NEAR, AWAY = SITES = ("hiroshima", "kanazawa", "nara")    # the guest is in the first, and the last is cut off
-RATE = 10**9
+HERE, NEAR, AWAY = SITES = ("hiroshima", "kanazawa", "nara")    # the guest is in the first
+RATE, RTT_MS = 10**9, 10
 BUFFERS = 16 << 20
 SETTLE_SECONDS = 9      # distcloud takes a longer route for a queue until it measures its base delay again
 
@@ -24,9 +24,9 @@ class Sites:
     """All systems get the same hosts: with large buffers, and with BBR, which distcloud would choose by itself."""
 
     def __init__(self, directory: str, bindir: str, image_bytes: int) -> None:
-        topology = three_sites.triangle(0, cores=1, mbit=RATE // 10**6)
+        topology = three_sites.triangle(RTT_MS, cores=1, mbit=RATE // 10**6)
         topology.hosts.congestion, topology.hosts.buffers, topology.hosts.slow_start_after_idle = "bbr", BUFFERS, False
-        self.directory, self.image_bytes, self.rtt_ms = directory, image_bytes, 0.0
+        self.directory, self.image_bytes, self.rtt_ms = directory, image_bytes, float(RTT_MS)
         device = os.stat(directory).st_dev
         disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
         self.disk = disk.parent if (disk / "partition").exists() else disk
@@ -40,10 +40,10 @@ class Sites:
             time.sleep(SETTLE_SECONDS)
         self.rtt_ms = rtt_ms
 
-    def cut_off(self) -> None:
+    def cut_off(self, site: str) -> None:
         """Its links lose every packet, so nobody is told."""
         topology = self.network.topology
-        for link in topology.links_of(topology.sites[AWAY].router):
+        for link in topology.links_of(topology.sites[site].router):
             for direction in (0, 1):
                 self.network.wan.set(link.name, direction, loss=1)
 
@@ -102,8 +102,13 @@ class System(abc.ABC):
     def wait_idle(self) -> None:
         """Until all replicas are whole."""
 
-    def expect_failures(self) -> None:
-        """Before a site is cut off."""
+    def left_a_replica_out(self) -> bool:
+        """In the writes that have just ended."""
+        return False
+
+    def expect_failures(self) -> str:
+        """Before a site is cut off. Returns that site."""
+        return AWAY
 
     def prepare_reads(self) -> None:
         """After writes."""

@@ -7,10 +7,10 @@ from typing import NamedTuple
 from cluster import Failure
 
 from .client import Job, Report
-from .system import System
+from .system import RTT_MS, System
 
 MIB, PAGE = 1 << 20, 4096
-RTT_MS, LOSS = 10, 0.01
+LOSS = 0.01
 SNAPSHOTS, KEPT = 10, 5
 BULK = ["--bs=4M", "--iodepth=8"]
 
@@ -73,6 +73,8 @@ class Guest:
         sent, written = self.sites.traffic() - before, report["write"]["io_bytes"]
         if sent < written:
             raise Doubtful(f"of {written} bytes only {sent} have left the site")
+        if self.system.left_a_replica_out():
+            raise Doubtful("a replica was left out")
         return Figure(rate(report["write"]) / unit, [report])
 
     def copy(self) -> Figure:
@@ -127,10 +129,10 @@ class Guest:
     def stall(self) -> Figure:
         """The longest wait of a commit. fio outlasts its time while it waits."""
         self.system.wait_idle()
-        self.system.expect_failures()
+        site = self.system.expect_failures()
         job = self.committer(self.small, "--runtime=12")
         time.sleep(2)
-        self.sites.cut_off()
+        self.sites.cut_off(site)
         if not job.running():
             raise Doubtful("the commits ended before the cut")
         report = job.report()
@@ -152,9 +154,8 @@ class Workload(NamedTuple):
         return self.unit in ("ms", "s")
 
 
-# In the order of the table and of a run.
+# In the order of a run. No copy follows `commit-0`: TCP and distcloud remember a short round trip for a while.
 WORKLOADS = {
-    "commit-0": Workload("a commit, no distance", "ms", Guest.commits, 0),
     "commit-30": Workload("a commit at 30 ms", "ms", Guest.commits, 30, once=True),
     "commit-10": Workload("a commit at 10 ms", "ms", Guest.commits, once=True),
     "read": Workload("sequential reads, 4 MiB", "MiB/s", Guest.scan),
@@ -171,5 +172,6 @@ WORKLOADS = {
                           lambda g: g.writes(g.small, PAGE, "--rw=randwrite", "--bs=4k", "--iodepth=32")),
     "aged-read": Workload("aged: sequential reads", "MiB/s", Guest.scan, aged=True),
     "aged-commit": Workload("aged: a commit", "ms", Guest.after_a_snapshot, aged=True, once=True),
+    "commit-0": Workload("a commit, no distance", "ms", Guest.commits, 0),
     "cut": Workload("stall when a site is cut off", "s", Guest.stall, cuts=True, once=True),
 }

@@ -22,13 +22,12 @@ MIB = 1 << 20
 RECORD = 4 * MIB
 PATTERNS = ("write", "rewrite", "read")
 TURNS, SHORT = 3, 256 * MIB     # a larger file is measured once
-# Each takes one limit away, or makes it small beside the others. With the most bytes that it is given.
+# Each takes a limit away. None makes a route longer, which connections need a minute to learn.
 VARIANTS = {
-    "none": (Links(), 64 * MIB),
-    "all links ten times slower and longer": (Links(0.1, 1e8, 1e8), 16 * MIB),
-    "10 Gbit/s between the sites": (Links(sites=1e10), 64 * MIB),
-    "no distance between the sites": (Links(rtt=0), 64 * MIB),
-    "no distance, and all links of 10 Gbit/s": (Links(0, 1e10, 1e10), 64 * MIB),
+    "none": Links(),
+    "10 Gbit/s between the sites": Links(sites=1e10),
+    "no distance between the sites": Links(rtt=0),
+    "no distance, and all links of 10 Gbit/s": Links(0, 1e10, 1e10),
 }
 
 Rates = dict[tuple[str, str], float]     # by place and pattern, MB/s
@@ -65,6 +64,8 @@ def four_sites(bindir: str, directory: str, most: int, access: dict[str, str]) -
         try:
             cluster.start(60)
             cluster.wait_healthy(120)
+            if os.environ.get("LAB_TLS") != "yes":
+                cluster.demand_tls()
             yield cluster
             print(f"\nTCP between the sites: {network.congestion()}", flush=True)
             if cluster.crashed():
@@ -178,8 +179,8 @@ def by_nfs(bindir: str, directory: str, most: int) -> None:
             "client": [client.guest.process.pid], "servers": [plain, *(s.main_pid() for s in cluster.servers)],
             "link emulator": [network.wan.process.pid]})
         head("change", "write: plain", "distcloud", "ratio", "read: plain", "distcloud", "ratio")
-        for name, (links, size) in VARIANTS.items():
+        size = min(64 * MIB, sizes(most)[-1])
+        for name, links in VARIANTS.items():
             use(links)
-            size = min(size, sizes(most)[-1])
             rates = in_turns(bindir, places, size, ("write", "read"), TURNS)
             row(name, *compared(rates, links, "write", size), *compared(rates, links, "read", size))
