@@ -65,15 +65,20 @@ def copy_rate(system: Results) -> float:
     return statistics.median(rate(report["write"]) for report in system["workloads"]["beside"]["fio"][1::2]) / MIB
 
 
+def cells(workload: Workload, figures: dict[str, float], systems: list[str]) -> list[str]:
+    times = lead(workload, figures, systems)
+    return [f"{workload.title}, {workload.unit}", *(show(figures[s]) if s in figures else "" for s in systems),
+            "" if times is None else f"**{times:.2f}**" if times < 1 else f"{times:.{2 * (times < 100)}f}"]
+
+
 def table(results: Results) -> str:
     systems = [system for system in LABELS if system in results]
     lines = [["workload", *(LABELS[system] for system in systems), "our speed, to the better Ceph's"], ["---"] * (len(systems) + 2)]
     for workload, figures in rows(results):
-        times = lead(workload, figures, systems)
-        lines.append([f"{workload.title}, {workload.unit}", *(show(figures[s]) if s in figures else "" for s in systems),
-                      "" if times is None else f"**{times:.2f}**" if times < 1 else f"{times:.{2 * (times < 100)}f}"])
+        lines.append(cells(workload, figures, systems))
         if workload is WORKLOADS["beside"]:
-            lines.append(["that copy, MiB/s", *(show(copy_rate(results[s])) if s in figures else "" for s in systems), ""])
+            rates = {system: copy_rate(results[system]) for system in figures}
+            lines.append(cells(WORKLOADS["write"]._replace(title="that copy"), rates, systems))
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 
