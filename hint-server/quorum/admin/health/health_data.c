@@ -16,7 +16,9 @@ static void judge_repairs(struct hint *h, struct cluster_status *status)
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const struct sess *sess = sessions_of_server(h, s.id);
 
-		stale += sess ? sess->stats.stale_blocks : 0;
+		/* A dying disk's last report counts its bad pages, which nobody mends once it is rebuilt. */
+		if (sess && !(hint_server_state(h, &s) == SERVER_DRAINED && sess_lapsed(h, sess)))
+			stale += sess->stats.stale_blocks;
 	}
 	if (stale)
 		PROBLEM_ADD(status, BLOCKS_STALE, .n = stale);
