@@ -42,14 +42,14 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_nbd nbd_)
 	dc_executable(sim
 		jobs_sys.c planted_bugs.c run.c sim_main.c
-		mixed/features.c mixed/mixed.c mixed/mixed_restore.c mixed/mixed_shape.c
+		mixed/features.c mixed/mixed.c mixed/mixed_qemu.c mixed/mixed_restore.c mixed/mixed_shape.c
 		world/cluster.c world/keeper.c world/node.c world/node_access.c world/node_core.c world/node_hint.c world/node_report.c
 		world/machine.c world/simlink.c world/simnet.c world/world.c
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
 		clients/client_nbd.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
 		clients/content.c clients/deleters.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
-		clients/qemu_mount.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
+		clients/qemu_mount.c clients/racers.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
 		operators/takeover.c operators/undeleter.c operators/voting.c

@@ -17,7 +17,7 @@ static bool has_task(const struct client *cl)
 
 static void step(struct client *cl)
 {
-	if (cl->c->quiet && !has_task(cl) && !cl->locked)
+	if (cl->c->quiet && !has_task(cl) && !cl->locked && !cl->qemu)
 		return;
 	switch (cl->kind) {
 	case CLIENT_MAKER:
@@ -214,6 +214,8 @@ static unsigned features_of(const struct client *cl)
 
 	if (cl->rc < 0)
 		return (cl->rc == -ENOSPC && op == VOL_WRITE) * FEATURE(FULL);
+	if (cl->qemu)
+		return (op == VOL_WRITE) * FEATURE(QEMU);
 	if (op == VOL_WRITE && cl->kind != CLIENT_NAMES)
 		return cl->nfs ? FEATURE(NFS) : cl->nbd ? FEATURE(NBD) : FEATURE(MOUNT);
 	return (op == VOL_CREATE && cl->kind == CLIENT_NAMES) * FEATURE(NAMES) |

@@ -172,7 +172,7 @@ static void make(struct mount_qemu *q, const struct call *call)
 	*req = (struct vol_req){.ino = d->image->ino, .handle = d->handle[call->handle]};
 	switch (call->action) {
 	case LOOKUP:
-		*req = (struct vol_req){.op = VOL_LOOKUP, .ino = FILE_ROOT};
+		*req = (struct vol_req){.op = VOL_LOOKUP, .ino = cluster_depot(q->c)};
 		req->name = (struct span){(const uint8_t *)d->image->name, (uint32_t)strlen(d->image->name)};
 		break;
 	case OPEN:

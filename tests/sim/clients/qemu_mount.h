@@ -12,7 +12,7 @@
 
 struct mount_image {
 	uint64_t ino;
-	char name[16]; /* in the root */
+	char name[16]; /* in cluster_depot() */
 	bool qcow2;
 	struct check_writers writers;
 	uint64_t committed; /* the last value that is durable */

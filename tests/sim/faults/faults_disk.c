@@ -10,7 +10,7 @@ void faults_heal_disk(struct node *n)
 
 	if (!n->disk)
 		return;
-	sim_disk_set_faults(n->disk, &none);
+	node_set_disk_faults(n, &none);
 	if (n->kind == SERVER_HINT)
 		hint_fill(n, UINT64_MAX);
 	core_unfill(n);
@@ -21,7 +21,7 @@ static void fast_again(struct faults *f, unsigned a, unsigned b)
 	struct sim_disk_faults none = {.tear_bytes = 512};
 
 	(void)b;
-	sim_disk_set_faults(f->c->node[a].disk, &none);
+	node_set_disk_faults(&f->c->node[a], &none);
 }
 
 static void has_space(struct faults *f, unsigned a, unsigned b)
@@ -93,7 +93,7 @@ void faults_slow(struct faults *f)
 			d = (struct sim_disk_faults){.tear_bytes = 512, .serial = true,
 			                             .seek_ns = d.slow_sync_ns / 100};
 		world_trace(&f->c->w, "disk of %u is slow", f->c->node[a].id);
-		sim_disk_set_faults(f->c->node[a].disk, &d);
+		node_set_disk_faults(&f->c->node[a], &d);
 		faults_later(f, length, fast_again, a, 0);
 		return;
 	}

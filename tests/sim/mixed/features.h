@@ -29,7 +29,9 @@
 	X(RESTORE, "restore", 250)        /* a restored catalog has served */ \
 	X(TRASH, "trash", 300)            /* a deleted file has got its name back */ \
 	X(REBUILD, "rebuild", 300)        /* the leader has drained a dead disk */ \
-	X(SCRUB, "scrub", 300)            /* a disk has scrubbed itself */
+	X(SCRUB, "scrub", 300)            /* a disk has scrubbed itself */ \
+	X(QEMU, "qemu", 400)              /* a QEMU on a mount has got the locks of its image, and written */ \
+	X(SEEKING, "seeking", 250)        /* a write was acknowledged by disks that seek */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,

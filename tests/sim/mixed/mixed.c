@@ -150,6 +150,7 @@ static void begin(struct mixed *m)
 		add_deleters(c);
 	if (c->shape.guest)
 		install_guest(m);
+	mixed_qemu_begin(c);
 	if (HAS(c, FULL))
 		fill_disks(m);
 	renting_start(c, m->classes);
@@ -306,6 +307,7 @@ static void turn(struct mixed *m)
 	if (c->shape.guest)
 		story_turn(&m->story);
 	nbd_guests_turn(c);
+	mixed_qemu_turn();
 	if (c->deleters)
 		deleters_turn(c);
 	stage_wait(c, STORY_TURN);
@@ -382,6 +384,7 @@ static void note_met(const struct mixed *m)
 			access_note_met(n);
 	c->met.features |= links_met(c) | tenants_have_synced(c->tenants) * FEATURE(PROJECTS) |
 	                   (c->shape.small && c->wire.acks > 0) * FEATURE(SMALL) |
+	                   (c->shape.seek_ns && c->wire.acks > 0) * FEATURE(SEEKING) |
 	                   (c->shape.guest && takeover_last(c, vm_group())) * FEATURE(TAKEOVER) |
 	                   (c->shape.spares && m->risen_at && hints_version(c) > m->hints) * FEATURE(VOTES);
 	c->met_under_faults = c->met;
@@ -408,6 +411,7 @@ static bool restore(struct mixed *m)
 		if (c->shape.guest)
 			story_watch_guest(&m->story);
 		nbd_guests_turn(c);
+		mixed_qemu_turn();
 		if (c->deleters)
 			deleters_turn(c);
 		stage_stop_if_failed(c);
@@ -429,6 +433,7 @@ static void end_guests(struct mixed *m)
 
 	nbd_guests_end(c);
 	stage_stop_if_failed(c);
+	mixed_qemu_end(c, m->restorer);
 	if (!c->shape.guest)
 		return;
 	must(c, !c->shape.local_files || cluster_wait(c, SETTING_MAX, files_are_usual), "the setting is made");

@@ -15,6 +15,13 @@ void mixed_print(const struct run_options *o, struct met met); /* what the run h
 void mixed_run(struct cluster *c);
 int mixed_call(struct client *cl, struct vol_req req); /* waits, as the calls of stage.h do */
 
+/* --- mixed_qemu.c: these do nothing in a run without that feature --- */
+
+void mixed_qemu_begin(struct cluster *c); /* makes the images */
+void mixed_qemu_turn(void);
+/* All processes exit. Then one has to start, and find the last commit. `r` is NULL without a restore. */
+void mixed_qemu_end(struct cluster *c, const struct restorer *r);
+
 /* --- mixed_restore.c --- */
 
 /* Of which the restorer takes no older copy: the run's directories and first files are in it. */

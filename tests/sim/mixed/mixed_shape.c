@@ -86,6 +86,7 @@ static void draw_servers(struct shape *s, struct random *r)
 	s->members = s->projects;
 	s->restarts = HAS(s, RESTARTS);
 	s->notes = HAS(s, RESTORE);
+	s->seek_ns = HAS(s, SEEKING) * (nsec_t)(1 + s->seed / 3 % 8) * NSEC_MSEC;
 	s->disk_left = HAS(s, FULL) * (2u << 20);
 	s->full_sites = !HAS(s, FULL) ? 0 : one_in(r, 3) ? ~(1u << 3) : UINT32_MAX;
 }

@@ -65,6 +65,7 @@ struct shape {
 	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
 	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
 	uint64_t disk_bytes;        /* of a core server */
+	nsec_t seek_ns;             /* of those disks, all the run; 0: they do not seek */
 	uint64_t disk_left;         /* for its data while others fill it from the start; 0: they do not */
 	unsigned full_sites;        /* whose disks those are; bits */
 	unsigned requests_max;      /* that a leader takes at once; 0: as many as always */

@@ -184,6 +184,7 @@ void node_init(struct node *n, struct cluster *c, server_id_t id, enum server_ki
 		uint64_t bytes = kind == SERVER_CORE ? c->shape.disk_bytes : 64u << 20;
 
 		n->disk = sim_disk_new(random_u64(&w->stream[STREAM_NODE]), bytes, &env);
+		node_set_disk_faults(n, &(struct sim_disk_faults){0});
 		sim_kv_init(&n->kv, random_u64(&w->stream[STREAM_NODE]), &env);
 	}
 }
@@ -318,6 +319,17 @@ void node_set_clock_rate(struct node *n, int ppm)
 	n->clock_true = n->c->w.now;
 	n->clock_local = local;
 	n->clock_rate_ppm = ppm;
+}
+
+void node_set_disk_faults(struct node *n, const struct sim_disk_faults *f)
+{
+	struct sim_disk_faults all = *f;
+
+	if (n->kind == SERVER_CORE && n->c->shape.seek_ns) {
+		all.serial = true;
+		all.seek_ns = MAX(f->seek_ns, n->c->shape.seek_ns);
+	}
+	sim_disk_set_faults(n->disk, &all);
 }
 
 void node_wipe(struct node *n)

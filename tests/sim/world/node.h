@@ -20,6 +20,7 @@ struct disk;
 struct kv;
 struct store;
 struct replica;
+struct sim_disk_faults;
 struct volume;
 struct hint;
 struct hint_config;
@@ -119,6 +120,8 @@ nsec_t node_clock(const struct node *n);
 
 /* Only while it is down: an empty disk; back to what node_remember() saw. */
 void node_wipe(struct node *n);
+/* As sim_disk_set_faults(), but a disk that seeks all the run goes on doing so. */
+void node_set_disk_faults(struct node *n, const struct sim_disk_faults *f);
 void node_remember(struct node *n);
 void node_restore(struct node *n);
 bool node_disk_failed(const struct node *n); /* out of service until a restart */

@@ -1,4 +1,5 @@
 /* QEMU's locks at random: migrations that have to succeed, and races through faults that only one may win. */
+#include "tests/sim/clients/racers.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/scenarios/migration/steps.h"
 
@@ -68,43 +69,6 @@ void shape_lock_race(struct shape *s)
 	s->restarts = s->seed % 5 != 0;
 }
 
-struct racer {
-	struct mount_qemu *q;
-	unsigned did; /* its last steps */
-	nsec_t due;
-};
-
-/* A guest may be paused between any two of its steps, for longer than a session lasts. */
-static unsigned next_steps(struct cluster *c, const struct racer *r)
-{
-	if (r->did & QEMU_EXITS)
-		return draw(c, 2) ? QEMU_OPENS : QEMU_STARTS;
-	if (r->q->rc || draw(c, 25) == 0)
-		return QEMU_EXITS;
-	if (r->did & (QEMU_LOADS | QEMU_COMMITS))
-		return draw(c, 8) ? QEMU_COMMITS : QEMU_GIVES_UP;
-	if (r->did & QEMU_RELOCKS)
-		return QEMU_SETTLES | QEMU_LOADS;
-	if (r->did & QEMU_TESTS)
-		return QEMU_RELOCKS;
-	if (r->did & QEMU_REOPENS)
-		return QEMU_TESTS;
-	return draw(c, 4) ? QEMU_RESUMES : QEMU_REOPENS;
-}
-
-static void race_on(struct cluster *c, struct racer *r)
-{
-	if (mount_qemu_busy(r->q) || mount_qemu_closing(r->q))
-		return;
-	if (!r->due)
-		r->due = c->w.now + draw(c, draw(c, 10) ? 30 : 2000) * NSEC_MSEC;
-	if (c->w.now < r->due)
-		return;
-	r->due = 0;
-	r->did = next_steps(c, r);
-	mount_qemu_begin(r->q, r->did);
-}
-
 /* With fewer rivals a guest wins more often, and with a turn. */
 void scenario_lock_race(struct cluster *c)
 {
@@ -121,7 +85,7 @@ void scenario_lock_race(struct cluster *c)
 	faults_start(&faults, c, faults_draw(c, RACE_FAULTS));
 	for (end = c->w.now + RACE_FOR; c->w.now < end; stage_stop_if_failed(c)) {
 		for (unsigned i = 0; i < racers; i++)
-			race_on(c, &racer[i]);
+			racer_turn(&racer[i]);
 		stage_wait(c, 2 * NSEC_MSEC);
 	}
 	faults_heal(&faults);
