@@ -89,8 +89,7 @@ static bool drill_runs(struct hint *h)
 
 static bool has_replicas(const struct hint *h, const struct catalog_server *s)
 {
-	return s->kind == SERVER_CORE && !(s->flags & CATALOG_SERVER_REBUILT) &&
-	       !(s->flags & CATALOG_SERVER_DRAINED && moves_done(h));
+	return s->kind == SERVER_CORE && hint_server_state(h, s) != SERVER_DRAINED;
 }
 
 /* Files do not move while another of their servers is down. And with two drained ones that are dead, flushes

@@ -39,7 +39,8 @@ enum status hint_forget(struct hint *h, server_id_t server, bool *pardoned)
 	status = catalog_can_forget(h->catalog, server);
 	if (status != STATUS_OK && status != STATUS_BUSY)
 		return status;
-	if (catalog_server(h->catalog, server, &known) && known.kind == SERVER_CORE && !moves_done(h))
+	if (catalog_server(h->catalog, server, &known) && known.kind == SERVER_CORE &&
+	    hint_server_state(h, &known) != SERVER_DRAINED)
 		return STATUS_NOT_EMPTY;
 	s = sessions_of_server(h, server);
 	if (s && !sess_lapsed(h, s))

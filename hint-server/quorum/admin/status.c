@@ -128,7 +128,7 @@ enum server_state hint_server_state(const struct hint *h, const struct catalog_s
 	const struct sess *sess = sessions_of_server(h, s->id);
 	bool up = sess && !sess_lapsed(h, sess);
 
-	if (s->flags & CATALOG_SERVER_DRAINED && moves_done(h))
+	if (s->flags & CATALOG_SERVER_REBUILT || (s->flags & CATALOG_SERVER_DRAINED && moves_done(h)))
 		return SERVER_DRAINED;
 	if (s->flags & CATALOG_SERVER_DRAINED && up)
 		return SERVER_DRAINING;

@@ -16,8 +16,8 @@ static void judge_repairs(struct hint *h, struct cluster_status *status)
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const struct sess *sess = sessions_of_server(h, s.id);
 
-		/* A dying disk's last report counts its bad pages, which nobody mends once it is rebuilt. */
-		if (sess && !(hint_server_state(h, &s) == SERVER_DRAINED && sess_lapsed(h, sess)))
+		/* A dying disk reports its bad pages, which nobody mends once it is rebuilt. */
+		if (sess && hint_server_state(h, &s) != SERVER_DRAINED)
 			stale += sess->stats.stale_blocks;
 	}
 	if (stale)
@@ -40,7 +40,8 @@ static void judge_space(struct hint *h, struct cluster_status *status)
 
 		if (s.kind != SERVER_CORE || total == 0 || left >= MAX(total / LOW_PART, FULL_BYTES))
 			continue;
-		if (sess->stats.starved) /* named for that: to delete files would not help */
+		/* To delete files would help neither. One that is starved is named for that. */
+		if (sess->stats.starved || hint_server_state(h, &s) == SERVER_DRAINED)
 			continue;
 		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left / total};
 
@@ -58,9 +59,9 @@ static bool site_serves(struct hint *h, uint16_t site)
 	bool cores = false;
 
 	while (catalog_server_next(h->catalog, s.id, &s)) {
-		if (s.kind != SERVER_CORE || s.site != site)
+		if (s.kind != SERVER_CORE || s.site != site || hint_server_state(h, &s) == SERVER_DRAINED)
 			continue;
-		if (state_is_not_missed(hint_server_state(h, &s)))
+		if (state_is_heard(hint_server_state(h, &s)))
 			return true;
 		cores = true;
 	}
