@@ -152,6 +152,8 @@ TESTS = [
     *script("operations/drain.py", full("drain", 50, megabytes=2100)),
     *script("operations/dead_drain.py", quick("dead_drain", 15, "repair", megabytes=1200)),
     *script("operations/rebuild.py", quick("rebuild", 15, "repair", megabytes=1200)),
+    *script("operations/rebuilt.py", full("rebuilt_dead", 45, words="dead", megabytes=1200),
+            full("rebuilt_hanging", 40, words="hanging", needs="loop", megabytes=2500)),
     *script("operations/rebalance.py", full("rebalance", 50, megabytes=1600)),
     *script("operations/why.py", full("why", 55), needs="qemu-system-x86_64"),
     *script("operations/listings.py", quick("listings", 30, "listings", megabytes=400), needs="nft"),

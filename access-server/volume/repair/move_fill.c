@@ -296,6 +296,17 @@ static bool may_go_on(struct fill *fill)
 	return fill->failures < FAILURES_MAX;
 }
 
+/* Moves may always have one copy: repairs of a disk that hangs can take all places, again and again. */
+static bool place_for_next(struct fill *fill)
+{
+	const struct peer *p, *next;
+
+	HASH_ITER(hh, fill->f->v->rpc.peers, p, next)
+		if (p->moves.running > 0)
+			return copy_has_place(fill->f, fill->differs[fill->next], PRIORITY_BACKGROUND);
+	return true;
+}
+
 static void copy_more(struct fill *fill)
 {
 	struct volume *v = fill->f->v;
@@ -306,8 +317,8 @@ static void copy_more(struct fill *fill)
 		resync_schedule(fill->f, pause);
 		return;
 	}
-	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on &&
-	       copy_has_place(fill->f, fill->differs[fill->next], PRIORITY_BACKGROUND) && space_for_next(fill))
+	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on && place_for_next(fill) &&
+	       space_for_next(fill))
 		fill->failures += !copy_one(fill, fill->differs[fill->next++]);
 	if (fill->running > 0 || (fill->next < fill->n && fill->failures < FAILURES_MAX))
 		return; /* others copy now; fill_run() tries again */

@@ -291,12 +291,17 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 	return true;
 }
 
-/* True if the file would still use a drained server that is down. */
+static bool can_store(const struct hint *h, server_id_t id)
+{
+	return server_up(h, id) && sessions_of_server(h, id)->stats.disk_ms * NSEC_MSEC < DISK_HANGS_AFTER;
+}
+
+/* True if the file would still use a drained server that is down, or whose disk hangs. */
 static bool keeps_dead(const struct hint *h, struct map_layout then)
 {
 	for (const struct map_server *s = then.map->server; s < then.map->server + then.map->servers; s++)
 		if (map_layout_uses(then, s->id) && !map_find_server(catalog_map(h->catalog), s->id) &&
-		    !server_up(h, s->id))
+		    !can_store(h, s->id))
 			return true;
 	return false;
 }
