@@ -28,9 +28,11 @@ class Guest:
     """A running virtual machine."""
 
     def __init__(self, image, form="qcow2", extra=(), within=(), told=None, program="qemu-system-x86_64"):
-        """within: what the command line begins with; told(line): true for a line that nobody waits for."""
+        """within: what the command line begins with; told(line): true for a line that nobody waits for.
+
+        Its processors share one thread. With one each, Linux can crash at boot while it patches its own code."""
         self.process = subprocess.Popen(
-            [*within, program, "-accel", "tcg", "-m", "192", "-display", "none", "-serial", "stdio",
+            [*within, program, "-accel", "tcg,thread=single", "-m", "192", "-display", "none", "-serial", "stdio",
              "-monitor", "none", "-no-reboot", "-nic", "none",
              "-drive", f"file={image},if=virtio,format={form},cache=none", *extra],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_parent)
