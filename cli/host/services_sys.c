@@ -50,6 +50,18 @@ static bool systemctl(const char *verb, const char *name)
 	       setup_fail("systemctl %s --now %s has failed; see journalctl -u %s", verb, unit, unit);
 }
 
+/* Of a server that has ended with an error, and is not to start again. systemd would stay degraded. */
+static void forget_failure(const char *name)
+{
+	char unit[64];
+	const char *const ask[] = {"systemctl", "--quiet", "is-failed", unit, NULL};
+	const char *const reset[] = {"systemctl", "--quiet", "reset-failed", unit, NULL};
+
+	snprintf(unit, sizeof(unit), "distcloud@%s", name);
+	if (services_run(ask) == 0)
+		(void)services_run(reset);
+}
+
 void service_say_log(const char *config_path, const char *name)
 {
 	if (services_by_systemd(config_path))
@@ -165,8 +177,11 @@ bool service_stop(const char *config_path, const char *name, const struct config
 {
 	const pid_t pid = started(config_path, name);
 
-	if (services_by_systemd(config_path) && !systemctl("disable", name))
-		return false;
+	if (services_by_systemd(config_path)) {
+		if (!systemctl("disable", name))
+			return false;
+		forget_failure(name);
+	}
 	if (pid)
 		(void)kill(pid, SIGTERM);
 	else
@@ -215,8 +230,11 @@ static bool ends_by(int signal, const char *config_path, const char *name, const
 
 bool service_end(const char *config_path, const char *name, const struct config *server, unsigned seconds)
 {
-	if (services_by_systemd(config_path) && !end_unit(name, seconds))
-		return false;
+	if (services_by_systemd(config_path)) {
+		if (!end_unit(name, seconds))
+			return false;
+		forget_failure(name);
+	}
 	if (!started(config_path, name))
 		files_stop_server(server->directory);
 	return ends_by(SIGTERM, config_path, name, server, seconds) ||

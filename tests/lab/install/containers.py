@@ -170,6 +170,7 @@ def uninstall(reader, first, third):
     reader.page = Page("how-to/uninstall")
     third.says("apt-get -y purge distcloud", "servers run on this machine", well=(100,))
     third.says("distcloud leave --accept-less-safety", "has left")
+    expect(not third.run("systemctl list-units --failed --no-legend 'distcloud@*'"), "a service of the machine stays failed")
     reader.follow("2.", "3.")
     nothing_is_left(third)
     reader.compare(first)
