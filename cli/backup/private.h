@@ -15,7 +15,6 @@
 #define EXPORT_ENDING ".qcow2"
 #define PART_ENDING ".part"
 #define CONFIG_BYTES_MAX (16u << 20)
-#define NO_FILES "%s has no files; add --each if it has the directories of guests"
 
 static inline enum ctl_exit worse(enum ctl_exit a, enum ctl_exit b)
 {

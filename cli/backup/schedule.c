@@ -1,7 +1,7 @@
 /* backup schedule and backup unschedule. A machine has one timer, which runs all its jobs in turn. */
 #include "cli/backup/private.h"
 
-#define TIMER "distcloud-backup.timer"
+#define TIMER BACKUP_TIMER
 #define TIMER_DIR SYSTEM_UNITS_DIR "/" TIMER ".d"
 #define TIMER_TIME TIMER_DIR "/when.conf"
 #define DAY_S (24 * 3600)

@@ -10,6 +10,7 @@
 #define DRILL_TIMER_TIME DRILL_TIMER_DIR "/when.conf"
 #define DRILL_BROKEN "/run/distcloud-fault" /* a drill's fault, and the names of its servers */
 #define NOTIFY_TIMER "distcloud-notify.timer"
+#define BACKUP_TIMER "distcloud-backup.timer"
 #define NOTIFY_RUN_DIR "/run/distcloud-notify"
 #define NOTIFY_STATE "notify-%" PRIu64 ".json" /* of that cluster, beside the configuration */
 #define DISK_FORMATTING ".formatting" /* these two: disk.h */

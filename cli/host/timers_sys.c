@@ -38,7 +38,13 @@ void timers_end(void)
 	for (size_t i = 0; i < links.gl_pathc; i++) {
 		const char *unit = strrchr(links.gl_pathv[i], '/') + 1;
 
-		if (timer_switch("disable", unit))
+		if (!timer_switch("disable", unit))
+			continue;
+		if (strcmp(unit, BACKUP_TIMER) == 0)
+			(void)setup_fail("the timer " BACKUP_TIMER " has ended: schedule the backups on "
+			                 "another machine, and end this one's jobs there with distcloud "
+			                 "backup unschedule --machine NAME PATH");
+		else
 			(void)setup_fail("the timer %s has ended: set its schedule on another machine, or "
 			                 "end it there; distcloud snapshot schedules lists those of "
 			                 "snapshots",

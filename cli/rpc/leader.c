@@ -41,6 +41,14 @@ static bool all_refuse(const struct outcome *outcome, unsigned n)
 	return true;
 }
 
+static bool any_unreachable(const struct outcome *outcome, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (outcome[i].rc == -EHOSTUNREACH)
+			return true;
+	return false;
+}
+
 static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 {
 	const struct config *config = c->config;
@@ -69,6 +77,9 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	if (all_refuse(outcome, config->hints) &&
 	    (outcome[0].reason == HELLO_NO_RELEASE || ask_blames_cert(outcome[0].reason)))
 		return; /* they run, and have said what to do */
+	if (votes > 2 && any_unreachable(outcome, config->hints))
+		fputs("if only this machine or its site is cut off, the others go on: ask there first\n",
+		      stderr);
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "
 	        "format none while there is no leader. If half or more are lost for good, "

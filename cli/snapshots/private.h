@@ -154,6 +154,7 @@ bool guests_read(const struct place *p, struct names *out);
 /* -ENOENT: it is gone, or no directory any more. place_close() it in any case. */
 MUST_CHECK int guest_open(const struct place *p, const char *name, struct place *out);
 bool guest_has_files(const struct place *guest); /* true also if it cannot be read */
+#define NO_FILES "%s has no files; add --each if it has the directories of guests"
 
 /* --- work_sys.c: many requests at a time, since each may take a round trip --- */
 

@@ -90,6 +90,11 @@ static bool may_be_for_each(const struct place *p, const struct schedule *s)
 	return s->of_cluster || fail("only root may set a schedule with --each; give each guest its own");
 }
 
+static bool may_be_for_one(const struct place *p)
+{
+	return p->file || guest_has_files(p) ? snapshot_is_possible(p) : fail(NO_FILES, shown(p->given, NULL));
+}
+
 /* That of the options. A local one is handed over if `to_cluster`; one of the cluster stays that. */
 static bool set(const struct ctl *c, const struct place *p, bool to_cluster, struct schedule *s)
 {
@@ -108,7 +113,7 @@ static bool set(const struct ctl *c, const struct place *p, bool to_cluster, str
 	good = schedules_load(p, &all);
 	s->of_cluster = rc == 0 && (schedules_same(&all, s, true) || (to_cluster && is_root(p)));
 	s->turn_s = s->of_cluster ? now_s : machine_time_s();
-	good = good && (s->each ? may_be_for_each(p, s) : snapshot_is_possible(p)) && fits(p, s, &all) &&
+	good = good && (s->each ? may_be_for_each(p, s) : may_be_for_one(p)) && fits(p, s, &all) &&
 	       schedule_store(p, s);
 	if (good && s->of_cluster && (local = schedules_same(&all, s, false)))
 		good = schedule_remove(p, local);

@@ -269,7 +269,7 @@ def minority(cluster):
     began = time.monotonic()
     for args in (("status",), ("file", "show", "/dir/file"), ("site", "list"), ("scrub",)):
         expect_no_leader(cluster, ["no leader that answered within 1 s", "runs, but finds no leader",
-                                   "no connection"], *args)
+                                   "no connection", "cut off, the others go on"], *args)
     expect("the time to look for a leader is kept", time.monotonic() - began < 20, "longer")
 
 

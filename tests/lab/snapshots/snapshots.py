@@ -189,6 +189,7 @@ def errors(cluster):
     refused(cluster, "choose another", "create", vm, "daily-2020-01-01", well=64)
     refused(cluster, "hour, day or week", "create", vm, "--every", "month", "--keep", 1, well=64)
     refused(cluster, "from 1 to 250", "schedule", vm, "--every", "day", "--keep", 0, well=64)
+    refused(cluster, "add --each", "schedule", f"{top}/empty", "--every", "day", "--keep", 1)
     for says, *words in (("that name exists", "create", vm, "a"), ("No such file", "create", f"{vm}/none", "c"),
                          ("has no files", "create", f"{top}/empty", "c"), ("more than 32", "create", f"{top}/many", "c"),
                          ("is a snapshot itself", "create", disk.of("a"), "c"), ("not on a FUSE mount", "list", cluster.root),
