@@ -79,7 +79,7 @@
 	  "the data of {server} is being rebuilt on the other disks of {name}", \
 	  "wait, and stop no other core server; distcloud rebalance status says how much is left") \
 	X(REBUILT, "rebuilt", WARNING, NOTHING, \
-	  "{server} is dead, and its data is rebuilt on the other disks of {name}", \
+	  "{server} is dead, and its data has been rebuilt on the other disks of {name}", \
 	  "start it, or mount a new disk and run distcloud disk replace {id} on its machine; if it is " \
 	  "gone for good: distcloud server forget {id}") \
 	X(REBUILD_PAUSED, "rebuild-paused", NOTICE, NOTHING, \
