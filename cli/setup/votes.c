@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #define SETTLED_WITHIN (50 * NSEC_SEC) /* and the command's timeout */
+#define HEARD_WITHIN (10 * NSEC_SEC)
 
 /* Of each hint server: its id, whether it votes, and its goal. mem_free() it. */
 static char *members(const struct vote_list *votes, bool *settled)
@@ -167,14 +168,45 @@ static enum ctl_exit place(struct setup *s, const struct vote_list *votes,
 	return code;
 }
 
+static unsigned count_chosen(const struct seat *seat, unsigned n)
+{
+	unsigned chosen = 0;
+
+	for (const struct seat *at = seat; at < seat + n; at++)
+		chosen += at->chosen;
+	return chosen;
+}
+
+/* True if there would be more votes if the leader heard all hint servers. */
+static bool misses_a_voter(const struct setup *s, const struct vote_list *votes,
+                           bool (*goes)(const struct setup *s, const struct status_vote *vote))
+{
+	struct seat seat[CONFIG_HINTS_MAX];
+	const unsigned n = plan_seats(s, votes, goes, seat), chosen = count_chosen(seat, n);
+
+	for (struct seat *at = seat; at < seat + n; at++)
+		at->heard = true;
+	plan_votes(seat, n);
+	return count_chosen(seat, n) > chosen;
+}
+
+/* A busy machine is silent for a moment now and then. That should not leave the cluster with one vote. */
 enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
+	const nsec_t end = clock_boottime() + HEARD_WITHIN;
 	enum ctl_exit code = CTL_FAILED;
 	struct cluster_status *status;
 	char *tried = NULL;
 
-	for (; code == CTL_FAILED && (status = next_try(s, &tried)); status_free(status))
-		code = place(s, &status->votes, goes);
+	for (; code == CTL_FAILED && (status = next_try(s, &tried)); status_free(status)) {
+		if (clock_boottime() > end || !misses_a_voter(s, &status->votes, goes)) {
+			code = place(s, &status->votes, goes);
+			continue;
+		}
+		mem_free(tried);
+		tried = NULL;
+		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
+	}
 	mem_free(tried);
 	return code;
 }

@@ -13,6 +13,7 @@ PART instead:  killed    bootstrap, join and leave are killed at moments that SE
                ansible   the role; exit status 77 without Ansible
 """
 
+import contextlib
 import glob
 import os
 import random
@@ -21,6 +22,8 @@ import shutil
 import socket
 import subprocess
 import sys
+import threading
+import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install import cities as world
@@ -282,6 +285,22 @@ def replaced(cities, lost, other):
     return heir
 
 
+@contextlib.contextmanager
+def silent_until_mounted(host, new):
+    """The hint server of `host` stands still until the join of `new` is about to place the votes."""
+    def wake():
+        try:
+            wait_for("the mount", lambda: new.run("grep ' /datastore ' /proc/mounts", (0, 1)), 120, 0.2)
+            time.sleep(3)
+        finally:
+            host.run("pkill -CONT -x distcloud-hint")
+    host.run("pkill -STOP -x distcloud-hint")
+    waker = threading.Thread(target=wake)
+    waker.start()
+    yield
+    waker.join()
+
+
 def again(cities):
     a, a2, b, witness = (cities.installed(name, f"192.0.2.{n}") for n, name in enumerate(("a", "a2", "b", "w"), 10))
     a.run("distcloud bootstrap --data /srv/one --data /srv/two")
@@ -292,7 +311,9 @@ def again(cities):
     expect(len(a.members()[2]) == 5, f"an undone join leaves {a.members()}")
     a2.says(f"distcloud join {token}", "used already", well=FAILED)
     a2.says(f"distcloud join {a.invite()} --no-mount", "joins site a")
-    b.says(f"distcloud join {a.invite()} --site b", "would be lost with the other site")
+    token = a.invite()
+    with silent_until_mounted(a2, b):
+        b.says(f"distcloud join {token} --site b", "would be lost with the other site")
     expect(a.voters() == ["a", "a", "b"], f"the votes are in {a.voters()}")
     witness.run(f"distcloud join {b.invite()} --witness")
     expect(a.voters() == ["a", "b", "w"], f"the votes are in {a.voters()}")
