@@ -11,6 +11,8 @@
 #include <utlist.h>
 
 #define RESEND (300 * NSEC_MSEC)
+#define LARGE_BYTES 4096
+#define LARGE_TURNS_MAX 16
 #define SLOT_QUERY 0xffff
 
 /* Requests to the catalog all begin with OP_FIELDS and replies with REPLY_FIELDS, so that any
@@ -302,6 +304,15 @@ void calls_pump(struct session *s)
 		start_waiting(s, s->reclaims, now);
 }
 
+/* A large query is repeated after 1, 2, 4 ... turns. Each copy costs the leader a thousand lookups, so copies
+ * would keep one that is behind from catching up, and hold up the votes that share their connection. */
+static bool rests(struct pending *p)
+{
+	p->turns++;
+	return !is_change(p) && p->turns % LARGE_TURNS_MAX != 0 && (p->turns & (p->turns - 1)) != 0 &&
+	       msg_body_bytes(&p->request) > LARGE_BYTES;
+}
+
 void calls_resend_due(struct session *s, nsec_t now)
 {
 	while (s->sent && s->sent->resend <= now) {
@@ -309,6 +320,10 @@ void calls_resend_due(struct session *s, nsec_t now)
 
 		DL_DELETE(s->sent, p);
 		DL_APPEND(s->sent, p);
+		if (rests(p)) {
+			p->resend = now + RESEND;
+			continue;
+		}
 		send_pending(s, p, now);
 		s->stats.resent++;
 	}

@@ -44,6 +44,7 @@ struct pending {
 	struct row_call *row;      /* NULL: it is not in the ledger */
 	bool uncommitted;          /* its row is, so it may not be sent yet */
 	nsec_t resend;
+	unsigned turns;            /* how often that time has come */
 	struct pending *prev, *next;
 	UT_hash_handle hh;         /* by request.id, while sent */
 };

@@ -67,6 +67,26 @@ Test(session_calls, a_change_goes_out_at_once_in_a_slot)
 	cr_assert_eq(last(MSG_TYPE_op_unlink)->op_unlink.seq, 2);
 }
 
+Test(session_calls, a_large_query_is_repeated_ever_more_rarely)
+{
+	static const uint8_t files[Q_FILES_BYTES * 1000];
+	struct call large = {.c.done = on_done}, small = {0};
+	unsigned larges = 0, smalls = 0;
+
+	open_session(5);
+	session_call(w.s, &large.c, &(struct msg){.type = MSG_TYPE_q_files, .q_files.inos = {files, sizeof(files)}});
+	query(&small);
+	for (unsigned turn = 0; turn < 48; turn++) {
+		clear_sent();
+		run_ms(300);
+		answer_beat(last(MSG_TYPE_heartbeat), 1);
+		larges += count(MSG_TYPE_q_files);
+		smalls += count(MSG_TYPE_q_inode);
+	}
+	cr_assert_eq(smalls, 48);
+	cr_assert_eq(larges, 7, "after 1, 2, 4, 8, 16, 32 and 48 turns");
+}
+
 /* The request belongs to the session from the call on: the caller's memory may go. */
 Test(session_calls, keeps_its_own_copy_of_the_request)
 {
