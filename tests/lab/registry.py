@@ -67,7 +67,7 @@ TESTS = [
                  words="6.1", env="RESTARTS=4 SEED={seed} SECONDS={seconds}", alone=True),
             needs="tun qemu-system-x86_64"),
     *script("kernel_io/kernel_io_planted.py",
-            soak("kernel-io-planted", "faults that kernel-io must find, planted into the access server")),
+            soak("kernel-io-planted", "faults that kernel-io must find, planted into the access server", alone=True)),
 
     *script("released/upgrade.py",
             full("upgrade_oldest", 50, words="oldest"),
