@@ -182,8 +182,8 @@ def old(cities):
     ends(first, "sites-empty-old")
     told(first, "files-crowded", "once the upgrade is finished")
     first.run("distcloud upgrade --finish")
+    wait_for("the file to move", lambda: set(first.json("file show /early")["sites"]) == set(SITES), 60, 0.3)
     first.healthy(9)
-    expect(set(first.json("file show /early")["sites"]) == set(SITES), "the file has not moved")
 
     for host in hosts:
         cities.destroy(host)
