@@ -27,6 +27,7 @@ struct survey {
 	unsigned servers;
 	bool widened;
 	uint32_t era;
+	struct stale_map stale; /* when they were asked: a repair since then does not make a reply complete */
 	struct extent *found;
 	size_t n, room;
 	size_t upper; /* the first so many are of the layers above, and tidy */
@@ -41,6 +42,8 @@ static void forget_servers(struct survey *s)
 	s->server = NULL;
 	s->servers = 0;
 	s->widened = false;
+	stale_fini(&s->stale);
+	stale_init(&s->stale);
 }
 
 void survey_free(struct view *w)
@@ -133,15 +136,19 @@ static bool enough(const struct survey *s)
 	const struct place *p = &s->view->place[s->layer];
 	const slot_sets_t left = slots_left((struct map_layout){p->map, p->site}, is_missing, s);
 
-	return !(slot_sets_without(left, stale_masks(&p->stale, s->first, s->end - 1)) & slot_set(0));
+	return !(slot_sets_without(left, stale_masks(&s->stale, s->first, s->end - 1)) & slot_set(0));
 }
 
 static bool counts_for(const struct survey *s, server_id_t id, uint64_t no)
 {
+	const struct place *p = &s->view->place[s->layer];
+	const unsigned stale = stale_get(&s->stale, no);
 	server_id_t server[REPLICAS];
 
-	for (unsigned n = view_replicas(s->view, s->layer, no, server); n > 0; n--)
-		if (server[n - 1] == id)
+	if (map_place(p->map, p->site, s->view->base.layer[s->layer].origin, no, server) < 0)
+		return false;
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if (server[i] == id && !(stale >> i & 1))
 			return true;
 	return false;
 }
@@ -265,6 +272,7 @@ static void layer_begin(struct survey *s)
 	(void)view_replicas(w, s->layer, s->first, nearest);
 	near = map_find_server(p->map, nearest[0]);
 	s->era = w->era;
+	stale_copy(&s->stale, &p->stale);
 	s->server = mem_new_array(p->map->servers + 1, sizeof(*s->server));
 	for (const struct map_server *m = p->map->server; m < p->map->server + p->map->servers; m++)
 		if (slots_in_site(p->site, m->site) && !stale_has_server(&p->stale, m->id))
@@ -307,6 +315,7 @@ const struct extents *survey_at(struct file *f, uint64_t since, uint64_t pos)
 		return NULL;
 	w->survey = mem_new(sizeof(*w->survey));
 	*w->survey = (struct survey){w, since, pos / file_block_bytes(f), BLOCK_LOG, .timer.fire = on_timer};
+	stale_init(&w->survey->stale);
 	layer_begin(w->survey);
 	return NULL;
 }

@@ -239,6 +239,37 @@ void scenario_s6_exception(struct cluster *c)
 	new_disk(c, true);
 }
 
+static void examined(struct client *cl UNUSED)
+{
+}
+
+/* The near replica lacks a block when it lists. The reader learns of its repair before that list arrives. */
+void scenario_s10_repaired(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, BLOCK_PAGES), *d = stage_client(c, 3);
+	struct stage_rule *repairs = stage_drop(c, MSG_TYPE_q_repair, 0, 0), *views, *list;
+	struct image *shot;
+
+	stage_cut(c, a->n->id, THIRD, true);
+	shots_write(a, 1, BLOCK_PAGES, BLOCK_PAGES);
+	shot = shots_snapshot(a, 1);
+	for (unsigned site = 1; site <= 2; site++)
+		stage_drop(c, MSG_TYPE_changes, 0, cluster_core_id(site, 0));
+	image_examine(d, shot, NULL, examined);
+	stage_wait(c, 2 * NSEC_SEC); /* its second attempt asks for the stale map, too */
+	views = stage_drop(c, MSG_TYPE_q_base, d->n->id, 0);
+	list = stage_delay(c, MSG_TYPE_changes_reply, THIRD, 0, 2800 * NSEC_MSEC);
+	shots_need(c, stage_await_hit(c, list, 300, 10 * NSEC_MSEC), "the near replica lists its pages");
+	stage_drop(c, MSG_TYPE_changes, 0, THIRD);
+	repairs->times = 0;
+	stage_wait(c, 2 * NSEC_SEC);
+	views->times = 0;
+	stage_wait(c, NSEC_SEC);
+	stage_lift(c);
+	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "S10: the snapshot is examined");
+	stage_end(c);
+}
+
 void scenario_s10(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *d;
