@@ -203,6 +203,20 @@ static void on_learn_timer(struct volume *v UNUSED, struct vol_timer *t)
 	learn_next(l);
 }
 
+/* Where the question about block `no` ends: before the first block that lags in that site. The answer may lack
+ * it, and arrive after its repair. */
+static uint64_t learn_last(const struct file *f, uint64_t no, unsigned slot)
+{
+	const uint64_t last = no >= BLOCK_LOG ? no : no + LEARN_AHEAD - 1;
+	const unsigned slots = slots_in_site(f->blocks.site, f->blocks.site[slot]);
+	struct stale_run run = {.last = no};
+
+	while (run.last < last && stale_next(&f->blocks.stale, run.last + 1, &run) && run.first <= last)
+		if (run.mask & slots)
+			return run.first - 1;
+	return last;
+}
+
 static void learn_next(struct learn *l)
 {
 	struct file *f = l->f;
@@ -226,7 +240,7 @@ static void learn_next(struct learn *l)
 	l->asking = order[i];
 	m.dst = server[l->asking];
 	m.list.first = l->no;
-	m.list.last = l->no >= BLOCK_LOG ? l->no : l->no + LEARN_AHEAD - 1;
+	m.list.last = learn_last(f, l->no, l->asking);
 	m.list.max = LEARN_AHEAD;
 	l->rpc = file_rpc(f, &m, on_learn_list, l, 0);
 	timer_set(f->v, &l->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 100 * NSEC_MSEC));

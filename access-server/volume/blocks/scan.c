@@ -171,6 +171,17 @@ static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 	}
 }
 
+/* At the question and at the answer: a repair may end between them. */
+static void note_lag(struct scan_server *ss)
+{
+	struct scan *s = ss->s;
+
+	s->masks |= lag_masks(s->f, s->first, s->last);
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if ((ss->sites >> i & 1) && !site_clean(s, i))
+			ss->lagged |= 1u << i;
+}
+
 static void server_ask(struct scan_server *ss);
 
 static bool on_list(struct rpc *rpc, const struct msg *m)
@@ -186,10 +197,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	ss->rpc = NULL;
 	rpc_cancel(rpc);
 	take_entries(ss, r);
-	s->masks |= lag_masks(f, s->first, s->last);
-	for (unsigned i = 0; i < REPLICAS; i++)
-		if ((ss->sites >> i & 1) && !site_clean(s, i))
-			ss->lagged |= 1u << i;
+	note_lag(ss);
 	if (r->more && r->next > ss->from && r->next <= s->last) {
 		ss->from = r->next;
 		server_ask(ss);
@@ -210,6 +218,7 @@ static void server_ask(struct scan_server *ss)
 	struct file *f = ss->s->f;
 	struct msg m = {.type = MSG_TYPE_list, .dst = ss->id};
 
+	note_lag(ss);
 	m.list.first = ss->from;
 	m.list.last = ss->s->last;
 	m.list.max = LIST_MAX;

@@ -182,3 +182,41 @@ void scenario_p1_refilled(struct cluster *c)
 	stage_expect(c, s.stale_blocks == 0, "P1: and ends the repair");
 	stage_end(c);
 }
+
+/* Site 3 lacks the second block, and is about to get it. Its lists arrive after the acknowledgement of that. */
+static struct client *begin_overtaken(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 16), *d = stage_client(c, 3);
+	struct stage_rule *installs;
+
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	stage_cut(c, a->n->id, cluster_core_id(3, 0), true);
+	stage_expect(c, stage_write(a, 1, 16, 16, true) == 0 && stage_close(a, 1) == 0, "site 3 misses a block");
+	installs = stage_delay(c, MSG_TYPE_install, 0, cluster_core_id(3, 0), 40 * NSEC_MSEC);
+	stage_expect(c, stage_open(d, 1) == 0 && stage_write(d, 1, 32, 1, true) == 0, "the file is held there");
+	stage_expect(c, stage_await_hit(c, installs, 1000, 5 * NSEC_MSEC), "the repair is under way");
+	for (unsigned site = 1; site <= 3; site++)
+		stage_delay(c, MSG_TYPE_list_reply, cluster_core_id(site, 0), 0, (site == 3 ? 80 : 160) * NSEC_MSEC);
+	return d;
+}
+
+void scenario_list_overtaken(struct cluster *c)
+{
+	struct client *d = begin_overtaken(c);
+
+	stage_expect(c, stage_write(d, 1, 0, 1, true) == 0, "a write asks for the versions of both blocks");
+	stage_lift(c);
+	stage_expect(c, stage_read(d, 1, 16, 16) == 0 && stage_read(stage_client(c, 2), 1, 16, 16) == 0,
+	             "the repaired block is read");
+	stage_end(c);
+}
+
+void scenario_scan_overtaken(struct cluster *c)
+{
+	struct client *d = begin_overtaken(c);
+
+	stage_expect(c, stage_truncate(d, 1, 0) == 0, "a truncate asks which blocks there are");
+	stage_lift(c);
+	stage_expect(c, stage_truncate(d, 1, 32) == 0 && stage_read(d, 1, 16, 16) == 0, "what was cut off is read");
+	stage_end(c);
+}
