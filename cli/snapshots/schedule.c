@@ -92,7 +92,9 @@ static bool may_be_for_each(const struct place *p, const struct schedule *s)
 
 static bool may_be_for_one(const struct place *p)
 {
-	return p->file || guest_has_files(p) ? snapshot_is_possible(p) : fail(NO_FILES, shown(p->given, NULL));
+	if (p->file || guest_has_files(p))
+		return snapshot_is_possible(p);
+	return fail(NO_FILES ", in distcloud snapshot schedule", shown(p->given, NULL));
 }
 
 /* That of the options. A local one is handed over if `to_cluster`; one of the cluster stays that. */
