@@ -7,6 +7,7 @@ usage: [SEED=n] [ROUNDS=n] rescue.py BINDIR DIRECTORY
 
 import os
 import random
+import re
 import shutil
 import sys
 
@@ -106,7 +107,7 @@ def with_new_image(cluster, story):
     cores = cluster.of("core")
     whole = Rescue(cluster, cores)
     whole.is_exactly("all disks", story.tree)
-    expect("whether it shows progress", "file 1 of " in whole.progress, True)
+    expect("whether it shows progress", bool(re.search(r"^file \d+ of \d+ ", whole.progress, re.M)), True)
     Rescue(cluster, cores[:1:-1]).is_exactly("a site that lagged, and another", story.tree)
 
     files = {e["ino"] for e in story.tree.values() if "content" in e}

@@ -50,6 +50,12 @@ def refused(cluster, words, sentence):
         raise Failure(f"rescue {' '.join(words)} says {said!r}, without {sentence!r}")
 
 
+def as_incomplete(key):
+    """A long name is cut to make room."""
+    folder, _, name = key.rpartition("/")
+    return f"{folder}/{name[:255 - len('.incomplete')]}.incomplete"
+
+
 class Rescue:
     """One run. lines: {inode: [(verdict, path, remarks)]} of its report."""
 
@@ -92,7 +98,7 @@ class Rescue:
     def compare(self, what, reference, but=()):
         """With a dump of the mount, except for the inodes in `but`."""
         found, users = quick_dump(self.files), has_user_attributes(self.files)
-        skipped = {key + end for key, e in reference.items() if e["ino"] in but for end in ("", ".incomplete")}
+        skipped = {name for key, e in reference.items() if e["ino"] in but for name in (key, as_incomplete(key))}
 
         def essence(tree):
             return {key: {**{k: v for k, v in e.items() if not k.startswith(NOT_RESCUED) and (k != "size" or "entries" not in e)},
