@@ -74,7 +74,8 @@ Test(session_calls, a_large_query_is_repeated_ever_more_rarely)
 	unsigned larges = 0, smalls = 0;
 
 	open_session(5);
-	session_call(w.s, &large.c, &(struct msg){.type = MSG_TYPE_q_files, .q_files.inos = {files, sizeof(files)}});
+	session_call(w.s, &large.c,
+	             &(struct msg){.type = MSG_TYPE_q_files, .q_files.inos = {files, sizeof(files)}});
 	query(&small);
 	for (unsigned turn = 0; turn < 48; turn++) {
 		clear_sent();

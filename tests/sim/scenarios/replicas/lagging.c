@@ -191,12 +191,14 @@ static struct client *begin_overtaken(struct cluster *c)
 
 	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
 	stage_cut(c, a->n->id, cluster_core_id(3, 0), true);
-	stage_expect(c, stage_write(a, 1, 16, 16, true) == 0 && stage_close(a, 1) == 0, "site 3 misses a block");
+	stage_expect(c, stage_write(a, 1, 16, 16, true) == 0 && stage_close(a, 1) == 0,
+	             "site 3 misses a block");
 	installs = stage_delay(c, MSG_TYPE_install, 0, cluster_core_id(3, 0), 40 * NSEC_MSEC);
 	stage_expect(c, stage_open(d, 1) == 0 && stage_write(d, 1, 32, 1, true) == 0, "the file is held there");
 	stage_expect(c, stage_await_hit(c, installs, 1000, 5 * NSEC_MSEC), "the repair is under way");
 	for (unsigned site = 1; site <= 3; site++)
-		stage_delay(c, MSG_TYPE_list_reply, cluster_core_id(site, 0), 0, (site == 3 ? 80 : 160) * NSEC_MSEC);
+		stage_delay(c, MSG_TYPE_list_reply, cluster_core_id(site, 0), 0,
+		            (site == 3 ? 80 : 160) * NSEC_MSEC);
 	return d;
 }
 
@@ -217,6 +219,7 @@ void scenario_scan_overtaken(struct cluster *c)
 
 	stage_expect(c, stage_truncate(d, 1, 0) == 0, "a truncate asks which blocks there are");
 	stage_lift(c);
-	stage_expect(c, stage_truncate(d, 1, 32) == 0 && stage_read(d, 1, 16, 16) == 0, "what was cut off is read");
+	stage_expect(c, stage_truncate(d, 1, 32) == 0 && stage_read(d, 1, 16, 16) == 0,
+	             "what was cut off is read");
 	stage_end(c);
 }
