@@ -139,6 +139,9 @@ enum volume_bug {
 	VOLUME_BUG_RETAINS_FREE,     /* S24: a page that is retained counts for no quota */
 	VOLUME_BUG_HOLES_UNCHANGED,  /* S25: changed ranges leave out punched pages */
 	VOLUME_BUG_LIMITS_EQUAL,     /* S25: ... or what a clone's truncate has hidden */
+	VOLUME_BUG_SURVEY_LATE,      /* S10: a list of pages is judged by the stale map at its arrival */
+	VOLUME_BUG_LEARNS_LATE,      /* P1: so is a list of versions, */
+	VOLUME_BUG_SCAN_LATE,        /* P1: ... and a scan */
 };
 
 /* Reads without a lease. */
