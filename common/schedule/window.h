@@ -25,7 +25,7 @@ struct window {                  /* read-only outside window.c */
 		uint64_t sent, on_way;
 	} mark[WINDOW_MARKS];        /* a ring of those that are not answered */
 	unsigned first, marks;
-	nsec_t marked_at;
+	nsec_t marked_at, answered_at;
 	uint64_t resent;             /* as of the last answer */
 	nsec_t queued;               /* ... too: in routers, by TCP's round trip */
 	unsigned lossy;              /* the share of recent rounds that lost a packet, in 256ths */

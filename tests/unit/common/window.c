@@ -238,6 +238,36 @@ Test(window, finds_a_longer_route_within_a_period)
 	}
 }
 
+/* Nothing gets through for a while. Then TCP repeats what was on its way, over a route of `rtt`. */
+static void reroute(nsec_t outage, nsec_t rtt)
+{
+	const nsec_t end = net.now + outage;
+
+	for (struct sender *s = net.sender; s < net.sender + net.senders; s++) {
+		s->resent += s->w.sent - s->w.acked;
+		for (unsigned i = 0; i < WINDOW_MARKS; i++) {
+			s->mark[i].arrives = end + rtt / 2;
+			s->mark[i].answered = end + rtt;
+		}
+	}
+	net.now = end;
+	net.rtt = rtt;
+}
+
+Test(window, fills_a_detour_soon_after_an_outage)
+{
+	for (unsigned i = 0; i < 16; i++) {
+		unsigned first, second;
+
+		begin(1000, 20, 2);
+		run(4 + i % 4 * 2);
+		reroute(700 * NSEC_MSEC, (20 + i / 4 * 5) * NSEC_MSEC);
+		first = run(1);
+		second = run(1);
+		cr_expect(first >= 35 && second >= 85, "case %u: %u %% of the link, then %u %%", i, first, second);
+	}
+}
+
 /* Packets keep their order, so in a dense stream each is nearly as late as the latest, and a ping is not. */
 Test(window, takes_jitter_for_no_queue)
 {
