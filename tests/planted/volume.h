@@ -142,6 +142,7 @@ enum volume_bug {
 	VOLUME_BUG_SURVEY_LATE,      /* S10: a list of pages is judged by the stale map at its arrival */
 	VOLUME_BUG_LEARNS_LATE,      /* P1: so is a list of versions, */
 	VOLUME_BUG_SCAN_LATE,        /* P1: ... and a scan */
+	VOLUME_BUG_LACKS_UNKNOWN,    /* P1: a proof marks a block as stale, and does not keep its version */
 };
 
 /* Reads without a lease. */

@@ -578,8 +578,10 @@ static void prove_compare(struct repair *r)
 			j++;
 			continue;
 		}
-		if (differs(r, &s->entry[i]))
+		if (differs(r, &s->entry[i])) {
+			scan_block(r->f, &s->entry[i]); /* before it is stale: see scan.c */
 			ok = except(r, no);
+		}
 		j += j < l->n && l->list[j].no == no;
 		i++;
 	}

@@ -183,8 +183,8 @@ void scenario_p1_refilled(struct cluster *c)
 	stage_end(c);
 }
 
-/* Site 3 lacks the second block, and is about to get it. Its lists arrive after the acknowledgement of that. */
-static struct client *begin_overtaken(struct cluster *c)
+/* Site 3 lacks the second block, and is about to get it. Returns the holder. */
+static struct client *begin_repair(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, 16), *d = stage_client(c, 3);
 	struct stage_rule *installs;
@@ -196,6 +196,14 @@ static struct client *begin_overtaken(struct cluster *c)
 	installs = stage_delay(c, MSG_TYPE_install, 0, cluster_core_id(3, 0), 40 * NSEC_MSEC);
 	stage_expect(c, stage_open(d, 1) == 0 && stage_write(d, 1, 32, 1, true) == 0, "the file is held there");
 	stage_expect(c, stage_await_hit(c, installs, 1000, 5 * NSEC_MSEC), "the repair is under way");
+	return d;
+}
+
+/* Its lists arrive after the acknowledgement of that. */
+static struct client *begin_overtaken(struct cluster *c)
+{
+	struct client *d = begin_repair(c);
+
 	for (unsigned site = 1; site <= 3; site++)
 		stage_delay(c, MSG_TYPE_list_reply, cluster_core_id(site, 0), 0,
 		            (site == 3 ? 80 : 160) * NSEC_MSEC);
@@ -221,5 +229,26 @@ void scenario_scan_overtaken(struct cluster *c)
 	stage_lift(c);
 	stage_expect(c, stage_truncate(d, 1, 32) == 0 && stage_read(d, 1, 16, 16) == 0,
 	             "what was cut off is read");
+	stage_end(c);
+}
+
+/* Site 3 answers before it has the block, site 2 after it has lost it, and site 1 not at all. */
+void scenario_scan_lost_twice(struct cluster *c)
+{
+	const server_id_t second = cluster_core_id(2, 0);
+	struct client *d = begin_repair(c), *writer = stage_client(c, 3);
+	struct stage_rule *lists = stage_drop(c, MSG_TYPE_list_reply, second, 0);
+
+	stage_expect(c, stage_open(writer, 1) == 0, "open");
+	stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(1, 0), 0);
+	stage_begin_seek(d, 1, 16, 16);
+	stage_expect(c, stage_finish(d, NSEC_SEC) == -ETIMEDOUT, "a seek waits for a second list");
+	stage_drop(c, MSG_TYPE_install, 0, second);
+	stage_replace_disk(c, second);
+	lists->times = 0;
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_write(writer, 1, 32, 1, true) == 0, "a write finds the new disk");
+	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "which gives that list");
+	stage_lift(c);
 	stage_end(c);
 }
