@@ -1,8 +1,9 @@
 /* Which blocks of [first, last] exist, and in which version. All servers of the file's sites are
  * asked. The scan ends as soon as a clean replica has spoken for each block of the range: either one site
  * without a stale bit there, all of whose servers answered, or so many servers that no block is stale on all
- * of them. Nothing is inferred from a server that did not answer. A block that becomes stale meanwhile may be in
- * no answer that counts. So its version must be known here by then, and no block is evicted during a scan. */
+ * of them. Nothing is inferred from a server that did not answer. A block that becomes stale meanwhile may
+ * be in no answer that counts. So its version must be known here by then, and no block is evicted during a
+ * scan. */
 #include <stdlib.h>
 
 #include "access-server/volume/blocks/writer.h"

@@ -264,7 +264,7 @@ Test(window, fills_a_detour_soon_after_an_outage)
 		reroute(700 * NSEC_MSEC, (20 + i / 4 * 5) * NSEC_MSEC);
 		first = run(1);
 		second = run(1);
-		cr_expect(first >= 35 && second >= 85, "case %u: %u %% of the link, then %u %%", i, first, second);
+		cr_expect(first >= 35 && second >= 85, "case %u: %u %%, then %u %%", i, first, second);
 	}
 }
 
