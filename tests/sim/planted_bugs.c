@@ -420,6 +420,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_SCAN_LATE), BY_SCENARIO("scan-overtaken")},
         {"lacks-unknown", "P1: a scan misses a block that lags on two replicas, one after the other",
          BUGS(VOLUME_BUG_LACKS_UNKNOWN), BY_SCENARIO("scan-lost-twice")},
+        {"bad-unlisted", "P1: or that has a bad page on the second",
+         BUGS(VOLUME_BUG_BAD_UNLISTED), BY_SCENARIO("scan-rots")},
         {"all-wait", "P6: writes wait for the replicas of another file",
          BUGS(VOLUME_BUG_ALL_WAIT), BY_SCENARIO("p6-others")},
         {"unknown-kept", "P6: a lease that its holder does not know of is never given back",

@@ -2,8 +2,8 @@
  * asked. The scan ends as soon as a clean replica has spoken for each block of the range: either one site
  * without a stale bit there, all of whose servers answered, or so many servers that no block is stale on all
  * of them. Nothing is inferred from a server that did not answer. A block that becomes stale meanwhile may
- * be in no answer that counts. So its version must be known here by then, and no block is evicted during a
- * scan. */
+ * be in no answer that counts. So its version is known here by then, or the replica has only a bad page and
+ * still counts. No block is evicted during a scan. */
 #include <stdlib.h>
 
 #include "access-server/volume/blocks/writer.h"
@@ -150,6 +150,15 @@ static void quiet(struct scan *s)
 	}
 }
 
+/* Bits: the replicas whose version of the block may be outdated. */
+static uint8_t outdated(struct file *f, uint64_t no, const server_id_t server[REPLICAS])
+{
+	const uint8_t mask = stale_mask(f, no, server);
+	const struct block *b = mask ? block_find(f, no) : NULL;
+
+	return b && !b->known ? (uint8_t)(mask & ~b->only_bad) : mask;
+}
+
 static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 {
 	struct scan *s = ss->s;
@@ -163,7 +172,7 @@ static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 
 		if (no < s->first || no > s->last || !file_place(f, no, server))
 			continue;
-		mask = stale_mask(f, no, server);
+		mask = outdated(f, no, server);
 		for (unsigned i = 0; i < REPLICAS; i++)
 			if (server[i] == ss->id && !(mask >> i & 1))
 				entry_add(s, (struct scan_entry){

@@ -579,7 +579,8 @@ static void prove_compare(struct repair *r)
 			continue;
 		}
 		if (differs(r, &s->entry[i])) {
-			scan_block(r->f, &s->entry[i]); /* before it is stale: see scan.c */
+			/* Before it is stale: see scan.c. */
+			block_learnt(block_get(r->f, no), s->entry[i].version, s->entry[i].pages);
 			ok = except(r, no);
 		}
 		j += j < l->n && l->list[j].no == no;

@@ -232,23 +232,45 @@ void scenario_scan_overtaken(struct cluster *c)
 	stage_end(c);
 }
 
-/* Site 3 answers before it has the block, site 2 after it has lost it, and site 1 not at all. */
-void scenario_scan_lost_twice(struct cluster *c)
+/* Site 3 answers a seek's scan before it has the block, and site 1 never. Returns the rule that keeps site 2
+ * from answering. No copy reaches that site. */
+static struct stage_rule *begin_long_scan(struct cluster *c, struct client *d)
 {
-	const server_id_t second = cluster_core_id(2, 0);
-	struct client *d = begin_repair(c), *writer = stage_client(c, 3);
-	struct stage_rule *lists = stage_drop(c, MSG_TYPE_list_reply, second, 0);
+	struct stage_rule *lists = stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(2, 0), 0);
 
-	stage_expect(c, stage_open(writer, 1) == 0, "open");
 	stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(1, 0), 0);
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
 	stage_begin_seek(d, 1, 16, 16);
 	stage_expect(c, stage_finish(d, NSEC_SEC) == -ETIMEDOUT, "a seek waits for a second list");
-	stage_drop(c, MSG_TYPE_install, 0, second);
-	stage_replace_disk(c, second);
+	return lists;
+}
+
+void scenario_scan_lost_twice(struct cluster *c)
+{
+	struct client *d = begin_repair(c), *writer = stage_client(c, 3);
+	struct stage_rule *lists;
+
+	stage_expect(c, stage_open(writer, 1) == 0, "open");
+	lists = begin_long_scan(c, d);
+	stage_replace_disk(c, cluster_core_id(2, 0));
 	lists->times = 0;
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, stage_write(writer, 1, 32, 1, true) == 0, "a write finds the new disk");
 	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "which gives that list");
-	stage_lift(c);
+	stage_end(c);
+}
+
+void scenario_scan_rots(struct cluster *c)
+{
+	struct client *d = begin_repair(c);
+	struct stage_rule *lists = begin_long_scan(c, d);
+	struct msg report = {.type = MSG_TYPE_bad_page, .dst = d->n->id};
+	struct node *core = stage_core(c, 2, 0);
+
+	report.bad_page.file = c->hist.file[1].ino;
+	report.bad_page.block = 1;
+	core->env.send(&core->env, &report);
+	lists->times = 0;
+	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "site 2 gives that list");
 	stage_end(c);
 }
