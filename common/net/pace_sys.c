@@ -12,7 +12,8 @@ void pace_socket(struct pace *p, int fd, bool busy, nsec_t now)
 	uint32_t limit;
 
 	if (busy && getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_delivered > 0)
-		s = (struct pace_sample){now, info.tcpi_delivered, info.tcpi_total_retrans, info.tcpi_snd_mss};
+		s = (struct pace_sample){now, info.tcpi_delivered, info.tcpi_total_retrans, info.tcpi_snd_mss,
+		                         info.tcpi_unacked};
 	if (!pace_tick(p, &s, now))
 		return;
 	limit = p->limit ? p->limit : UINT32_MAX;

@@ -4,12 +4,33 @@
 #define RESENT_SHARE 4 /* ... and one for so many that arrived */
 #define LIMIT_MIN (128u << 10)
 #define HOLD (300 * NSEC_MSEC)
+#define STALL (200 * NSEC_MSEC) /* without a delivery: TCP's shortest timeout */
+
+/* The repetitions since the last sample, but for those that an outage explains. In an overflow packets
+ * still arrive, and there is a limit before TCP stalls. */
+static uint32_t count_resent(struct pace *p, const struct pace_sample *s)
+{
+	const uint32_t resent = s->resent - p->last.resent;
+	uint32_t excused;
+
+	if (!p->last.at || !s->on_way) {
+		p->moved_at = s->at;
+		p->excused = 0;
+	} else if (resent && !p->limit && s->at - p->moved_at > STALL) {
+		p->excused = p->last.on_way;
+	}
+	if (s->delivered != p->last.delivered)
+		p->moved_at = s->at;
+	excused = MIN(resent, p->excused);
+	p->excused -= excused;
+	return resent - excused;
+}
 
 bool pace_tick(struct pace *p, const struct pace_sample *s, nsec_t now)
 {
 	const struct pace before = *p;
 	const uint32_t delivered = s->delivered - before.last.delivered;
-	const uint32_t resent = s->resent - before.last.resent;
+	const uint32_t resent = count_resent(p, s);
 
 	p->last = *s;
 	if (before.last.at && s->at > before.last.at && resent >= MAX(RESENT_MIN, delivered / RESENT_SHARE)) {

@@ -15,8 +15,8 @@
  * - Heavy loss means that the router's queue overflows, as when the link has just become slower. Its delay then
  *   says too little, and rounds take too long: other connections lose their heartbeats again and again, and TCP
  *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay.
- * - Heavy loss after a long silence was an outage, and often the route is another one now. The old distance is
- *   forgotten, as by a new connection, or the small window would take a detour for its own queue.
+ * - A loss with a long silence was an outage, and often the route is another one now. The old distance is
+ *   forgotten, as by a new connection, or the outage and the detour would both pass for a queue.
  * - Light loss is no sign of a queue, but looks like one: all marks behind a lost packet wait a round trip for
  *   its repetition. So the more rounds lose a packet, the more of the marks' delay is excused, but never what
  *   TCP has measured itself. What has arrived behind the gap frees the window, or the link would idle.
@@ -372,18 +372,17 @@ void window_answered(struct window *w, const struct window_answer *a)
 	if (!mark || a->arrived == 0)
 		return;
 	trip = (struct window_trip){MAX(a->now - a->id, 1), (nsec_t)(a->arrived & CLOCK_BITS) - a->id};
+	if (a->resent > w->resent && a->now - MAX(w->answered_at, a->id) > OUTAGE)
+		w->base[0] = w->base[1] = trip;
+	w->answered_at = a->now;
 	measure(w, trip, a->now);
 	if (a->wall / PERIOD != w->period)
 		begin_period(w, a->wall / PERIOD);
 	w->resent = a->resent;
 	/* Not by TCP's shortest round trip, which stays for five minutes after the route has become longer. */
 	w->queued = MAX(a->rtt - base_of(w).round, 0);
-	if (overflows(w)) {
+	if (overflows(w))
 		brake(w, mark, trip);
-		if (a->now - MAX(w->answered_at, a->id) > OUTAGE)
-			w->base[0] = w->base[1] = trip;
-	}
-	w->answered_at = a->now;
 	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {
 		drain(w, trip, w->acked == acked, a->now);
 		return;

@@ -14,6 +14,7 @@
 struct sender {
 	struct window w;
 	uint64_t before, resent;
+	uint64_t to_resend;           /* after an outage: a little more with each answer */
 	nsec_t clock;                 /* of its peer, less ours */
 	nsec_t repaired;              /* when the last packet that was lost arrives after all */
 	struct {
@@ -71,6 +72,8 @@ static void turn(struct sender *s)
 		nsec_t at = s->mark[s->first].arrives, queued = s->mark[s->first].queued;
 
 		at += s->clock + at / 1000000 * net.drift_ppm;
+		s->resent += MIN(s->to_resend, window_chunk(&s->w));
+		s->to_resend -= MIN(s->to_resend, window_chunk(&s->w));
 		if (net.free_at + net.rtt <= net.now)
 			window_link_empty(&s->w);
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
@@ -244,7 +247,7 @@ static void reroute(nsec_t outage, nsec_t rtt)
 	const nsec_t end = net.now + outage;
 
 	for (struct sender *s = net.sender; s < net.sender + net.senders; s++) {
-		s->resent += s->w.sent - s->w.acked;
+		s->to_resend = s->w.sent - s->w.acked;
 		for (unsigned i = 0; i < WINDOW_MARKS; i++) {
 			s->mark[i].arrives = end + rtt / 2;
 			s->mark[i].answered = end + rtt;
