@@ -115,3 +115,7 @@ foreach(dir ${parts})
 		add_subdirectory(${dir})
 	endif()
 endforeach()
+if("tests" IN_LIST parts)
+	add_custom_target(without_bugs) # what `make test` needs
+	dc_add_without_bugs(${CMAKE_SOURCE_DIR})
+endif()

@@ -29,11 +29,11 @@ programs:
 define build_with_tests
 @cmake -S . -B $(BUILD) $(CMAKE_FLAGS) -DDC_TESTS=ON >/dev/null
 @cmake --build $(BUILD) --target planted_copies
-@cmake --build $(BUILD) -j $(JOBS)
+@cmake --build $(BUILD) -j $(JOBS) --target $(1)
 endef
 
 build: deps
-	$(build_with_tests)
+	$(call build_with_tests,all)
 
 # Programs, manual pages, drills and the services distcloud@hint, @core and @access; DESTDIR as usual.
 install: programs
@@ -75,7 +75,7 @@ test:
 	@mkdir -p $(BUILD) $(ALL)
 	@$(NEEDS) test $(BUILD)
 	@.ci/install-packages --test
-	$(build_with_tests)
+	$(call build_with_tests,without_bugs)
 	@$(RUN) $(BUILD) --gigabytes 5 --label quick
 
 # Everything, of all three builds together: while some tests wait for real servers others compute.

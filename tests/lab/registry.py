@@ -88,9 +88,8 @@ TESTS = [
             soak("upgrade-status-older", "... and that of 0.2.0", words="b82d76bf")),
     *script("released/released.py",
             *(full(f"released_{kept}", 15, words=kept, megabytes=300)
-              for kept in ("4a15d32-stopped", "4a15d32-killed", "9ff12d6-killed", "8171c3a-stopped", "b82d76bf-stopped",
-                           "b82d76bf-killed", "0a1e1cad-stopped")),
-            quick("released_8171c3a-killed", 15, "upgrade", words="8171c3a-killed", megabytes=300),
+              for kept in ("4a15d32-stopped", "4a15d32-killed", "9ff12d6-killed", "8171c3a-stopped", "8171c3a-killed",
+                           "b82d76bf-stopped", "b82d76bf-killed", "0a1e1cad-stopped")),
             quick("released_0a1e1cad-killed", 15, "upgrade", words="0a1e1cad-killed", megabytes=300)),
     *script("released/upgrade_unfinished.py",
             full("upgrade_unfinished", 30, words=f"{PREVIOUS} b82d76bf", env="TIMED=0", megabytes=400, release=PREVIOUS),

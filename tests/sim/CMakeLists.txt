@@ -110,9 +110,12 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	endfunction()
 
 	# sim_scenarios(words...): every scenario, in four tests, so that no core waits for one long test at the end.
+	# QUICK holds for the first.
 	function(sim_scenarios)
+		set(words ${ARGN})
 		foreach(share RANGE 1 4)
-			sim_test(scenarios_${share} ${ARGN} --scenarios --share ${share}/4 --jobs 1)
+			sim_test(scenarios_${share} ${words} --scenarios --share ${share}/4 --jobs 1)
+			list(REMOVE_ITEM words QUICK)
 		endforeach()
 	endfunction()
 

@@ -29,9 +29,9 @@ if(NOT DC_SANITIZE)
 	dc_test(install COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/install.py ${CMAKE_BINARY_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(scripts COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/scripts.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES SECONDS 10)
+		${CMAKE_BINARY_DIR} LABELS tidy check COMPUTES SECONDS 10)
 	dc_test(quick_covers COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quick.py ${CMAKE_SOURCE_DIR}
 		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)
 	dc_test(harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/harness/harness_test.py
-		LABELS tidy quick NEEDS root namespaces loop SECONDS 10)
+		LABELS tidy NEEDS root namespaces loop SECONDS 10)
 endif()
