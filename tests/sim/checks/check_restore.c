@@ -210,6 +210,21 @@ static void note_rotten_of_tenants(struct restorer *r)
 				restorer_note_unusable(r, item->ino, item->path);
 }
 
+/* The same holds for what clients of names have made. Such a file has one page at most, and no history. */
+static void note_rotten_of_names(struct restorer *r)
+{
+	const unsigned lone = 1u << RESTORE_FOUND | 1u << RESTORE_THIN;
+
+	for (const struct restored_item *item = r->item; item < r->item + r->items; item++) {
+		struct catalog_inode i;
+
+		if ((item->findings & lone) == lone && some_disk_has_rotted(r->c) &&
+		    catalog_inode(hint_catalog(voter(r->c)->hint), item->ino, &i) &&
+		    i.fields.size <= PAGE_BYTES && !check_trash_judges(r->c, item->ino))
+			restorer_note_unusable(r, item->ino, item->path);
+	}
+}
+
 void check_restore(struct restorer *r)
 {
 	struct cluster *c = r->c;
@@ -221,6 +236,7 @@ void check_restore(struct restorer *r)
 	for (uint32_t f = 0; f < c->hist.files && !c->w.failed; f++)
 		check_file(r, cl, f);
 	note_rotten_of_tenants(r);
+	note_rotten_of_names(r);
 	if (!catalog_inode(hint_catalog(voter(c)->hint), c->dir, &dir))
 		c->dir = FILE_ROOT; /* the copy is older than it */
 }
