@@ -71,7 +71,7 @@ TESTS = [
 
     *script("released/upgrade.py",
             full("upgrade_oldest", 50, words="oldest"),
-            quick("upgrade", 60, "upgrade", words=PREVIOUS, env="TIMED=0 SHORT=1", megabytes=2200, release=PREVIOUS),
+            full("upgrade", 60, words=PREVIOUS, env="TIMED=0 SHORT=1", megabytes=2200, release=PREVIOUS),
             full("upgrade_b82d76bf", 80, words="b82d76bf", env="TIMED=0", megabytes=2200, release="b82d76bf"),
             soak("upgrade",
                  "a cluster of the previous release's real programs is upgraded under load, goes back, and is finished",
@@ -102,9 +102,9 @@ TESTS = [
             full("rescue_released", 4, words="8171c3a", megabytes=200),
             full("rescue_released_b82d76bf", 4, words="b82d76bf", megabytes=200),
             full("rescue_released_0a1e1cad", 4, words="0a1e1cad", megabytes=200)),
-    # The real programs of releases are built once, from the repository's history. `make test` builds only the previous one.
+    # The real programs of releases are built once, from the repository's history.
     *script("released/build",
-            without_servers(f"build_{PREVIOUS}", "quick", words=PREVIOUS, builds=PREVIOUS, seconds=90),
+            without_servers(f"build_{PREVIOUS}", "", words=PREVIOUS, builds=PREVIOUS, seconds=90),
             without_servers("build_b82d76bf", "", words="b82d76bf", builds="b82d76bf", seconds=90)),
 
     *script("operations/tls.py",
