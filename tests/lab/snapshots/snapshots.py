@@ -39,7 +39,7 @@ from lab.operations.tenants import NFS, STALE, NfsClient, opaque
 from lab.snapshots.images import (MIB, PAGE, Image, command, dies_at, in_snapshot, interrupted, names, read, refused, same,
                                   snapshot)
 import workload
-from cluster import Cluster, Failure, main_guard, run, wait_for
+from cluster import Cluster, Failure, main_guard, mounts, run, wait_for
 from drill.guard import expect, step
 
 SLOTS = 16
@@ -190,10 +190,12 @@ def errors(cluster):
     refused(cluster, "hour, day or week", "create", vm, "--every", "month", "--keep", 1, well=64)
     refused(cluster, "from 1 to 250", "schedule", vm, "--every", "day", "--keep", 0, well=64)
     refused(cluster, "add --each", "schedule", f"{top}/empty", "--every", "day", "--keep", 1)
+    first, _ = next(mounts())    # the advice names the first mount, and the sites mount in any order
     for says, *words in (("that name exists", "create", vm, "a"), ("No such file", "create", f"{vm}/none", "c"),
                          ("has no files", "create", f"{top}/empty", "c"), ("more than 32", "create", f"{top}/many", "c"),
                          ("is a snapshot itself", "create", disk.of("a"), "c"), ("not on a FUSE mount", "list", cluster.root),
-                         (f"write {vm}", "list", vm.removeprefix(os.path.dirname(top))), (f"write {disk.at()}", "diff", disk.at().removeprefix(os.path.dirname(top)), disk.of("a")),
+                         (f"write {first}/errors/vm", "list", "/errors/vm"),
+                         (f"write {first}/errors/vm/disk", "diff", "/errors/vm/disk", disk.of("a")),
                          ("has no snapshot", "delete", vm, "c", "--yes"), ("has no snapshot", "delete", vm, "..", "--yes"),
                          ("has no snapshot", "rollback", vm, "c", "--yes"), ("is no snapshot", "diff", disk.of("a"), disk.at()),
                          ("is newer", "diff", disk.of("b"), disk.of("a")), ("unrelated", "diff", disk.of("a"), odd.of("a"))):
