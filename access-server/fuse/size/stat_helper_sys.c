@@ -50,17 +50,21 @@ static int get_size(int fd, int how, uint64_t *size)
 	return 0;
 }
 
-/* Reaching an inode by its number makes its name expire. */
+/* Reaching an inode by its number makes its name expire. Closes `fd` before the lookup: if a directory above has
+ * been renamed, the lookup ends there, and the kernel drops only what is unused below it. */
 static int ask_name(int fd)
 {
 	char link[32], path[4096];
 	struct statx st;
 	ssize_t n;
+	int rc;
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	n = readlink(link, path, sizeof(path) - 1);
-	if (n < 0)
-		return -errno;
+	rc = n < 0 ? -errno : 0;
+	close(fd);
+	if (rc < 0)
+		return rc;
 	path[n] = '\0';
 	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) < 0 ? -errno : 0;
 }
@@ -106,12 +110,14 @@ static void answer(const char *path, struct asked *q)
 		q->rc = fd;
 		return;
 	}
+	if (q->what == ASK_NAME) {
+		q->rc = ask_name(fd);
+		return;
+	}
 	if (q->what == ASK_LAST || q->what == ASK_LOCK)
 		wait_for_lock(fd);
 	q->rc = q->what == ASK_SIZE || q->what == ASK_LAST ? get_size(fd, AT_STATX_FORCE_SYNC, &q->size) : 0;
-	if (q->what == ASK_NAME)
-		q->rc = ask_name(fd);
-	else if (q->rc == 0)
+	if (q->rc == 0)
 		q->rc = get_size(fd, AT_STATX_DONT_SYNC, &q->size);
 	close(fd);
 }

@@ -68,10 +68,21 @@ def used_without_handle(cluster):
     wait_for("what is not used any more to go", lambda: orphans(cluster) == 0, 30, 0.2)
 
 
+def below_a_renamed_directory(cluster):
+    """One site's kernel remembers a directory by a path that another site renames, before it removes the directory."""
+    a, b = (cluster.mount(s) for s in cluster.sites[:2])
+    os.makedirs(f"{a}/old/below")
+    os.stat(f"{b}/old/below")
+    os.rename(f"{a}/old", f"{a}/new")
+    os.rmdir(f"{a}/new/below")
+    wait_for("a directory that is only remembered to go", lambda: orphans(cluster) == 0, 30, 0.2)
+
+
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
     used_without_handle(cluster)
+    below_a_renamed_directory(cluster)
     before = stored(cluster)
     a, b = (cluster.mount(s) for s in cluster.sites[:2])
     data = os.urandom(1 << 20)
