@@ -144,6 +144,7 @@ enum volume_bug {
 	VOLUME_BUG_SCAN_LATE,        /* P1: ... and a scan */
 	VOLUME_BUG_LACKS_UNKNOWN,    /* P1: a proof marks a block as stale, and does not keep its version */
 	VOLUME_BUG_BAD_UNLISTED,     /* P1: a scan leaves out a block for a bad page in it */
+	VOLUME_BUG_LAPSE_FORGOTTEN,  /* S26: a read is answered although a piece has ended without the lease */
 };
 
 /* Reads without a lease. */

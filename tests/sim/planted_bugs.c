@@ -810,6 +810,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_HOLES_UNCHANGED), BY_SCENARIO("s25")},
         {"limits-equal", "S25: nor is one that a truncate has hidden",
          BUGS(VOLUME_BUG_LIMITS_EQUAL), BY_SCENARIO("s25")},
+        {"lapse-forgotten", "S26: a read has zeros for a block that was answered between two leases",
+         BUGS(VOLUME_BUG_LAPSE_FORGOTTEN), BY_SCENARIO("s26")},
         {"clone-unnoted", "P13: a clone shares the pin of one from before a write",
          BUGS(CATALOG_BUG_CLONE_UNNOTED), BY_SCENARIO("shared-pin")},
         {"fence-unasked", "P13: a rollback does not ask other sites",

@@ -58,6 +58,7 @@ struct read_op {
 	struct block *lifts;               /* it has no request, and reads a page of this block for lift.c */
 	struct chunk *chunk;               /* it has no request, and fills this for read_ahead.c */
 	bool damaged; /* it has met a record that is */
+	bool lapsed;  /* a piece has ended without the lease, and so lacks what it inherits (trap S26) */
 	struct read_piece piece[];
 };
 
@@ -138,7 +139,7 @@ static void end_at_size(struct read_op *op)
 
 static bool lease_holds(const struct read_op *op)
 {
-	return file_lease_good(op->f, LEASE_SHARED) && op->f->lease.epoch == op->epoch;
+	return !op->lapsed && file_lease_good(op->f, LEASE_SHARED) && op->f->lease.epoch == op->epoch;
 }
 
 static void lift_ends(struct read_op *op, int rc)
@@ -253,6 +254,8 @@ static void piece_done(struct read_piece *p)
 			return;
 		if (lease_holds(p->op))
 			inherit(p);
+		else
+			p->op->lapsed = true;
 	}
 	base_read_free(p->base);
 	p->base = NULL;

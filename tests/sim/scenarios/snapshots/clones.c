@@ -1,4 +1,4 @@
-/* Traps S20 to S22 and S25: what shows through a clone, and what has changed. */
+/* Traps S20 to S22, S25 and S26: what shows through a clone, and what has changed. */
 #include "tests/sim/scenarios/snapshots/shots.h"
 
 /* The units of file 0 are 512 bytes. */
@@ -108,5 +108,39 @@ void scenario_s25(struct cluster *c)
 	shots_write(a, clone, ALL_PAGES - 1, 1);
 	new = shots_snapshot(a, clone);
 	expect_changed(a, new, old, ALL_PAGES - 30);
+	stage_end(c);
+}
+
+static uint64_t first_answered; /* a base's blocks below this one are not */
+
+static enum simnet_verdict withhold_base(void *ctx UNUSED, struct node *from UNUSED, struct node *to UNUSED,
+                                         const struct msg *m, nsec_t *delay UNUSED)
+{
+	const bool of_base = m->type == MSG_TYPE_read_reply && m->read_reply.at;
+
+	return of_base && m->read_reply.block < first_answered ? SIMNET_DROP : SIMNET_PASS;
+}
+
+/* A read spans two blocks. One is answered after the lease has expired, and the other under the next lease, which
+ * has the same epoch. */
+void scenario_s26(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3), *e = stage_client(c, 3);
+	const uint32_t clone = shots_clone(a, 1, NULL);
+	struct stage_rule *beats;
+
+	shots_need(c, stage_open(d, clone) == 0 && stage_open(e, clone) == 0, "open");
+	first_answered = 2;
+	simnet_add_hook(&c->net, &(struct simnet_hook){withhold_base, NULL});
+	stage_begin_read(d, clone, BLOCK_PAGES - 1, 2);
+	shots_need(c, stage_finish(d, 200 * NSEC_MSEC) == -ETIMEDOUT, "the read waits for the base");
+	beats = stage_drop(c, MSG_TYPE_heartbeat_reply, 0, d->n->id);
+	stage_wait(c, 700 * NSEC_MSEC);
+	beats->times = 0;
+	first_answered = 1;
+	stage_wait(c, 3 * NSEC_SEC);
+	shots_need(c, stage_read(e, clone, 2 * BLOCK_PAGES, 1) == 0, "another read gets a new lease");
+	first_answered = 0;
+	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "the first read ends");
 	stage_end(c);
 }
