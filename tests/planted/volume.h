@@ -145,6 +145,12 @@ enum volume_bug {
 	VOLUME_BUG_LACKS_UNKNOWN,    /* P1: a proof marks a block as stale, and does not keep its version */
 	VOLUME_BUG_BAD_UNLISTED,     /* P1: a scan leaves out a block for a bad page in it */
 	VOLUME_BUG_LAPSE_FORGOTTEN,  /* S26: a read is answered although a piece has ended without the lease */
+	VOLUME_BUG_SEEK_UNLEASED,    /* P1: a seek believes a replica after its lease has expired */
+	VOLUME_BUG_PLACEMENT_KEPT,   /* P1: a lease comes with a lookup, and the old placement stays */
+	VOLUME_BUG_SCAN_SEALED,      /* P6: a scan goes on asking with the epoch of an earlier lease */
+	VOLUME_BUG_SCAN_UNWATCHED,   /* P6: ... or without any lease */
+	VOLUME_BUG_REPLAY_SERVES_ON, /* P6: a failed replay drops its records, and keeps the lease */
+	VOLUME_BUG_SIZE_UNOWED,      /* A9: a buffered write does not make the size owed that it needs */
 };
 
 /* Reads without a lease. */

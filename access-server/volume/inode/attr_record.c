@@ -114,6 +114,23 @@ bool attr_write_with(struct file *f, bool unowed)
 	return record(f, 0, unowed);
 }
 
+void attr_owed(struct file *f, uint64_t end)
+{
+	const struct block *b = block_find(f, BLOCK_ATTR);
+	uint64_t size = f->inode.durable.size;
+	struct record *grows = NULL;
+	struct attr_record a;
+
+	for (struct record *r = b ? b->unflushed : NULL; r; r = r->next) {
+		if (r->op != WRITE_DATA || attr_record_decode(slice_data(r->data), r->data.len, &a) < 0)
+			continue;
+		grows = size < end && a.size >= end ? r : grows;
+		size = a.size;
+	}
+	if (grows)
+		grows->owed = true;
+}
+
 bool attr_write_ahead(struct file *f)
 {
 	const bool written = f->inode.size_dirty || f->inode.times_dirty;

@@ -99,6 +99,8 @@ void trim_progress(struct file *f);
 /* False: not possible yet, for example because the version of its block is unknown. */
 bool attr_write(struct file *f);
 bool attr_write_with(struct file *f, bool unowed); /* the same for a durable write: see new_record.unowed */
+/* A buffered write ends there. A record on its way that makes the file so long is owed now (trap A9a). */
+void attr_owed(struct file *f, uint64_t end);
 bool attr_write_ahead(struct file *f);             /* the same if no program waits for it */
 /* Before a record of a clone: its base goes to the replicas first (trap S15). False: as attr_write(). */
 bool attr_note_base(struct file *f);

@@ -14,25 +14,28 @@ void scan_op_end(struct scan_op *op)
 	mem_free(op);
 }
 
-static void op_run(struct scan_op *op)
+bool scan_op_goes_on(struct scan_op *op)
 {
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 	enum need need = op_need(f, req);
 
 	if (f->lease.epoch == op->epoch &&
-	    file_lease_good(f, need == NEED_SHARED ? LEASE_SHARED : LEASE_EXCLUSIVE)) {
-		op->run(op);
-	} else {
-		scan_op_end(op);
-		file_requeue(f, req);
-	}
-	file_wake(f);
+	    file_lease_good(f, need == NEED_SHARED ? LEASE_SHARED : LEASE_EXCLUSIVE))
+		return true;
+	scan_op_end(op);
+	file_requeue(f, req);
+	return false;
 }
 
 static void on_scanned(struct scan *s)
 {
-	op_run(s->ctx);
+	struct scan_op *op = s->ctx;
+	struct file *f = op->f;
+
+	if (scan_op_goes_on(op))
+		op->run(op);
+	file_wake(f);
 }
 
 struct scan_op *scan_op_new(struct file *f, struct vol_req *req, void (*run)(struct scan_op *op))

@@ -16,6 +16,7 @@
 #define WINDOW 256
 #define LENT_BLOCKS (3 * WINDOW) /* the lists of all sites cross the links that the writer needs */
 #define LENT_READS 128
+#define SCAN_LOOK NSEC_SEC       /* so often a scan that waits checks its lease */
 #define BASE_EXTENTS 256         /* an operation copies so many, since another may replace the survey */
 
 static void look(struct scan_op *op);
@@ -129,6 +130,14 @@ static bool judge_by_stamps(const struct scan_op *op, const struct msg_read_repl
 	return good;
 }
 
+/* A SEEK that has to wait for the next lease keeps its progress. */
+static bool goes_on(struct scan_op *op)
+{
+	if (op->req->op != VOL_WRITE)
+		op->req->seek_off = op->pos;
+	return scan_op_goes_on(op);
+}
+
 static bool on_sums(struct rpc *rpc, const struct msg *m)
 {
 	struct scan_op *op = rpc->ctx;
@@ -141,6 +150,8 @@ static bool on_sums(struct rpc *rpc, const struct msg *m)
 
 	op->rpc = NULL;
 	rpc_cancel(rpc);
+	if (!goes_on(op))
+		return true;
 	if (r->status != STATUS_OK || r->len != bytes || (b && version_cmp(r->version, b->freed) < 0) ||
 	    (stamps && !judge_by_stamps(op, r, bits))) {
 		look(op); /* the next replica */
@@ -161,7 +172,8 @@ static void on_seek_timer(struct volume *v UNUSED, struct vol_timer *t)
 
 	rpc_cancel(op->rpc);
 	op->rpc = NULL;
-	look(op);
+	if (goes_on(op))
+		look(op);
 }
 
 static void ask(struct scan_op *op, uint64_t no)
@@ -191,12 +203,26 @@ static void ask(struct scan_op *op, uint64_t no)
 	timer_set(f->v, &op->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 200 * NSEC_MSEC));
 }
 
+/* A scan asks for ever, also for a file that was deleted after the lease had expired. */
+static void on_scan_timer(struct volume *v, struct vol_timer *t)
+{
+	if (goes_on(container_of(t, struct scan_op, timer)))
+		timer_set(v, t, v->now + SCAN_LOOK);
+}
+
+static void scan(struct scan_op *op, uint64_t first, uint64_t last)
+{
+	op->timer.fire = on_scan_timer;
+	timer_set(op->f->v, &op->timer, op->f->v->now + SCAN_LOOK);
+	scan_op_more(op, first, last);
+}
+
 static void scan_next(struct scan_op *op, uint64_t no)
 {
 	uint64_t blocks = 2 * (op->scan->last - op->scan->first + 1);
 
 	op->at = 0;
-	scan_op_more(op, no, MIN(no + blocks - 1, (op->f->inode.current.size - 1) / file_block_bytes(op->f)));
+	scan(op, no, MIN(no + blocks - 1, (op->f->inode.current.size - 1) / file_block_bytes(op->f)));
 }
 
 /* Goes on from op->pos: a gap between existing blocks is what the base has there. */
@@ -268,7 +294,7 @@ static void begin(struct file *f, struct vol_req *req, uint64_t last, const stru
 	op->pos = from_of(req);
 	op->base = *base;
 	op->base.all = base->n ? mem_dup(base->all, base->n * sizeof(*base->all)) : NULL;
-	scan_op_more(op, op->pos / file_block_bytes(f), last);
+	scan(op, op->pos / file_block_bytes(f), last);
 }
 
 static const struct extents no_base = {.to = UINT64_MAX};

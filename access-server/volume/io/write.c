@@ -194,6 +194,8 @@ static void write_now(struct file *f, struct vol_req *req, struct slice data, ui
 	attr_touch(f);
 	if (end > f->inode.current.size)
 		attr_resize(f, end);
+	else if (!unowed)
+		attr_owed(f, end);
 	entry_applied(f);
 	v->stats.writes++;
 	f->io.written_at = v->now;

@@ -120,6 +120,10 @@ static void placement_new(struct file *f, const struct msg_r_lease *r)
 static void take_grant(struct file *f, const struct msg_r_lease *r)
 {
 	lag_reset(f);
+	if (!r->recover || !f->lease.again) /* others may have written these pages */
+		unreadable_forget(f);
+	if (r->epoch != f->lease.epoch || r->map != f->inode.catalog.map) /* their requests would be refused */
+		scans_abort(f);
 	placement_new(f, r);
 	inode_granted(f, r);
 	pinned_begin(f, r);
@@ -157,7 +161,6 @@ static void begin_recovery(struct file *f, const struct msg_r_lease *r)
 
 static void begin_serving(struct file *f, const struct msg_r_lease *r)
 {
-	unreadable_forget(f);
 	lag_decode(f, r->stale);
 	lease_granted(f, (enum lease_mode)r->granted);
 	ahead_granted(f);
@@ -244,6 +247,15 @@ static void on_lease(struct session_call *c, const struct msg *m)
 	file_wake(f);
 }
 
+/* Not so while operations of an earlier lease keep their placement. Only take_grant() ends these. */
+static bool is_placed_by(const struct file *f, const struct msg_r_inode *r)
+{
+	const struct msg_r_inode *k = &f->inode.catalog;
+
+	return k->map == r->map && k->site0 == r->site0 && k->site1 == r->site1 && k->site2 == r->site2 &&
+	       k->moved0 == r->moved0 && k->moved1 == r->moved1 && k->moved2 == r->moved2;
+}
+
 void lease_came_along(struct file *f, const struct msg_r_inode *r)
 {
 	if (f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE || f->ledger.inherited)
@@ -255,9 +267,11 @@ void lease_came_along(struct file *f, const struct msg_r_inode *r)
 		inode_created(f, r->size);
 		lease_granted(f, LEASE_EXCLUSIVE);
 		blocks_all_known(f);
-	} else if (file_regular(f) && (r->state & (INODE_STALE | INODE_HELD | INODE_CLEAN)) == INODE_CLEAN) {
+	} else if (file_regular(f) && (r->state & (INODE_STALE | INODE_HELD | INODE_CLEAN)) == INODE_CLEAN &&
+	           is_placed_by(f, r)) {
 		lag_reset(f); /* of an earlier lease: it may mark the only replica that a move has left */
 		f->lease.epoch = r->epoch;
+		f->lease.again = false; /* of a lease that was lost: a recall would leave the kernel's pages */
 		uses_granted(f, LEASE_SHARED, r->watched);
 		lease_granted(f, LEASE_SHARED);
 		if (f->engine.waiting) /* for the same lease, which the leader has refused for the moment */

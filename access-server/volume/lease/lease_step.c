@@ -2,8 +2,7 @@
  * requests need, and moves a recall on. */
 #include "access-server/volume/lease/machine.h"
 
-/* Two replicas are ahead of this server, or none can take a record. */
-static void give_up_writing(struct file *f)
+void give_up_writing(struct file *f)
 {
 	lag_set_unclean(f, true);
 	reads_abort(f); /* their answers would be completed from the records */

@@ -32,6 +32,10 @@ void file_fail(struct file *f); /* drops unwritten data; open handles fail from 
 void lease_log_loss(struct file *f, const char *why, server_id_t by);
 void loss_note(struct file *f, const char *why, server_id_t by);
 
+/* --- lease_step.c --- */
+/* Drops the records, and releases the lease unclean: no replica may have the versions known here. */
+void give_up_writing(struct file *f);
+
 /* --- reclaim.c --- */
 void lease_reclaim(struct file *f);
 /* A core server has a higher seal. False: the end of a session does not explain that. */

@@ -209,7 +209,7 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 		if (b->records)
 			block_send(b);
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only ||
-	    f->lease.recovery_untold)
+	    f->lease.recovery_untold || f->lease.stale_reported || f->repair.to_move.wanted)
 		resync_schedule(f, NSEC_SEC);
 	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.unclean &&
 	    (!f->recovery.partial || f->lease.given_up))

@@ -145,7 +145,10 @@ void resume_give_up(struct file *f, const char *why)
 	vol_log(f->v, "volume.dropped", "file=%" PRIu64 ": its unflushed writes are dropped, open handles fail "
 	        "until closed: %s", f->ino, why);
 	loss_note(f, why, 0);
-	file_fail(f);
+	if (f->lease.mode == LEASE_EXCLUSIVE)
+		give_up_writing(f);
+	else
+		file_fail(f);
 	file_wake(f);
 }
 

@@ -32,3 +32,8 @@ void held_take_files(struct cluster *c, struct client *a);
 
 void rooms_lose_data(struct cluster *c, unsigned site); /* the site's core and access servers lose power */
 void rooms_expect_waits(struct client *cl, uint32_t file, uint32_t unit); /* a read, which stays under way */
+
+/* --- servers/servers.c --- */
+
+/* A buffered write of up to a page, one bit of which then flips in the access server's memory. */
+void write_and_damage(struct client *cl, uint32_t file, uint32_t unit, uint32_t len);

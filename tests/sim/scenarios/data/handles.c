@@ -341,6 +341,39 @@ void scenario_a9_lock_sealed(struct cluster *c)
 }
 
 /* C only read while A was cut off with a buffered write: that must not come after what was read. */
+static enum simnet_verdict not_the_size(void *ctx, struct node *from, struct node *to UNUSED,
+                                        const struct msg *m, nsec_t *delay UNUSED)
+{
+	const bool drops = *(bool *)ctx && m->type == MSG_TYPE_write && from->id == cluster_access_id(1);
+
+	return drops && m->write.block == BLOCK_ATTR ? SIMNET_DROP : SIMNET_PASS;
+}
+
+/* A durable write extends the file, and nobody is told so yet. A buffered one lands below the new size, and is
+ * flushed. The size is not, so a recovery cuts that write off. */
+void scenario_a9_below_new_size(struct cluster *c)
+{
+	static bool dropping;
+	struct client *a, *b, *extends;
+
+	stage_begin(c, 1, &a, 1, &extends);
+	b = stage_client(c, 3);
+	b->read_only = true;
+	stage_expect(c, stage_open(b, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
+	dropping = true;
+	simnet_add_hook(&c->net, &(struct simnet_hook){not_the_size, &dropping});
+	stage_begin_write(extends, 1, 8, 1, true);
+	stage_expect(c, stage_write(a, 1, 4, 1, false) == 0, "the buffered write");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_cut_hints(c, cluster_access_id(1), true);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "C reads");
+	dropping = false;
+	heal_session(c);
+	stage_expect(c, stage_finish(extends, STAGE_OP_MAX) != -ETIMEDOUT, "the durable write ends");
+	stage_expect(c, stage_sync(a, 1) == -EIO, "A9: the write that was cut off is hidden");
+	stage_end(c);
+}
+
 void scenario_a9_reader(struct cluster *c)
 {
 	struct client *a, *b;

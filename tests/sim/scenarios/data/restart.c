@@ -198,6 +198,23 @@ static enum simnet_verdict not_first_block(void *ctx, struct node *from, struct 
 	return drops && m->write.block == 0 ? SIMNET_DROP : SIMNET_PASS;
 }
 
+/* The successor repeats a small write, which waits to be merged, and then finds the next one damaged. */
+void scenario_a17_damaged(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 48);
+
+	stage_drop(c, MSG_TYPE_write, a->n->id, 0);
+	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "a small write");
+	write_and_damage(a, 1, 32, PAGE_BYTES);
+	keeper_kill(stage_access(c, 1));
+	stage_lift(c);
+	stage_expect(c, stage_sync(a, 1) == -EIO, "P7: the damage is reported");
+	(void)stage_close(a, 1);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 1, 1, true) == 0,
+	             "P6: the small write's block is written again");
+	stage_end(c);
+}
+
 /* A hole over two blocks has reached only the second, and so has a later write into the hole. */
 void scenario_a17_order(struct cluster *c)
 {

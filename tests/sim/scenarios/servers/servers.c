@@ -2,6 +2,7 @@
 
 #include "tests/sim/scenarios/scenarios.h"
 
+#include "common/base/iobuf_shared.h"
 #include "hint-server/catalog/catalog.h"
 #include "tests/sim/run.h"
 
@@ -365,14 +366,14 @@ void scenario_p6_page(struct cluster *c)
 }
 
 /* The volume keeps the caller's buffer for so short a write. The history does not know of it. */
-static void write_and_damage(struct client *cl, uint32_t file, uint32_t unit)
+void write_and_damage(struct client *cl, uint32_t file, uint32_t unit, uint32_t len)
 {
-	struct iobuf *buf = iobuf_new_reserve(PAGE_BYTES);
+	struct iobuf *buf = iobuf_new_shared_reserve(PAGE_BYTES);
 
 	memset(buf->data, 0, PAGE_BYTES);
 	cl->req = (struct vol_req){.op = VOL_WRITE, .ino = cl->c->hist.file[file].ino,
 	                           .handle = cl->handle[file], .off = (uint64_t)unit * PAGE_BYTES,
-	                           .len = 512, .data = {buf, 0, 512}};
+	                           .len = len, .data = {buf, 0, len}};
 	client_submit(cl, client_rest);
 	node_after(cl->n);
 	stage_expect(cl->c, stage_finish(cl, NSEC_SEC) == 0, "a write is accepted");
@@ -401,7 +402,7 @@ void scenario_p6_given_up(struct cluster *c)
 	stage_drop(c, MSG_TYPE_write, b->n->id, 0);
 	stage_expect(c, stage_inode(c, l.file, &before), "its epoch");
 	releases = stage_drop(c, MSG_TYPE_op_release, b->n->id, 0);
-	write_and_damage(b, l.file, 16 * other);
+	write_and_damage(b, l.file, 16 * other, 512);
 	stage_expect(c, stage_await_hit(c, releases, 200, 50 * NSEC_MSEC), "the lease is given up");
 	stage_cut_hints(c, b->n->id, true);
 	c->shape.clients = 0; /* they would take the file */
@@ -442,7 +443,7 @@ void scenario_p3_given_up(struct cluster *c)
 	here = stage_client(c, a->n->site);
 	stage_drop(c, MSG_TYPE_op_release, a->n->id, 0);
 	stage_drop(c, MSG_TYPE_write, a->n->id, 0);
-	write_and_damage(a, 1, 8);
+	write_and_damage(a, 1, 8, 512);
 	for (unsigned n = 0; n < 5000 && vol_losses(a->n->volume) == 0; n++)
 		stage_wait(c, NSEC_MSEC);
 	stage_expect(c, vol_losses(a->n->volume) > 0, "the lease is given up");
