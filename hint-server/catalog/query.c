@@ -56,7 +56,7 @@ static enum status q_inode(struct catalog *c, const struct msg *q, struct catalo
 {
 	struct inode i;
 
-	if (!inode_load(c, q->q_inode.ino, &i))
+	if (!inode_load(c, q->q_inode.ino, &i) || i.pinning & PIN_KEPT)
 		return STATUS_STALE;
 	answer_inode(&reply->m.r_inode, &i);
 	return STATUS_OK;

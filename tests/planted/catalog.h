@@ -65,6 +65,9 @@ enum catalog_bug {
 	CATALOG_BUG_CLONE_UNNOTED,    /* P13: a clone shares the epoch of an earlier one in spite of writes */
 	CATALOG_BUG_OLD_ROUND,        /* T1: op_orphan_gone counts for a later deletion */
 	CATALOG_BUG_STAYS_KEPT,       /* T3: a file stays in the trash although its writer is back */
+	CATALOG_BUG_RETURN_UNSEEN,    /* T3: ... or goes there by answers from before that */
+	CATALOG_BUG_PINNED_SERVED,    /* S19: a file that stays only for its pins is served */
+	CATALOG_BUG_REPAIRER_REFUSED, /* P8: ... or is refused to its own holder */
 	CATALOG_BUG_ALL_SMALL,        /* T4: every kept file counts as small */
 	CATALOG_BUG_TRASH_FREES,      /* the live pages of a kept origin are freed */
 	CATALOG_BUG_UNDELETE_UNSEEN,  /* a restore from the trash recalls no lease of the directory */

@@ -77,6 +77,13 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 	inode_store(c, i);
 }
 
+/* Its pages that no pin needs are freed, so a client that returns would read zeros (trap S19). Its
+ * repairer may always ask again: after a restart it no longer knows why it holds the file. */
+static bool only_for_pins(struct catalog *c, const struct inode *i)
+{
+	return i->pinning & PIN_KEPT && i->holder != c->session.id && catalog_level(c) >= LEVEL_TRASH;
+}
+
 enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_lease *op = &m->op_lease;
@@ -84,7 +91,7 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 
 	if ((op->mode != LEASE_SHARED && op->mode != LEASE_EXCLUSIVE) || op->use > USE_LOOK)
 		return STATUS_INVALID;
-	if (!inode_load(c, op->ino, &i))
+	if (!inode_load(c, op->ino, &i) || (!op->repair && only_for_pins(c, &i)))
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG) ||
 	    (op->above > i.epoch && op->above - i.epoch > SEAL_AHEAD_MAX))
@@ -299,6 +306,8 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	ended = server_load(c, c->session.server, &server) ?
 		ended_at(&server, op->old_session, i.lost_by, &exclusive) : 0;
 	if (ended == 0 || is_fenced(c, &i, op, ended))
+		return STATUS_LOST;
+	if (only_for_pins(c, &i))
 		return STATUS_LOST;
 	/* An unclean file belongs to some dead holder. If our own server was granted it since, its epoch is
 	 * another one. */

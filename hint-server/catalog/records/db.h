@@ -171,7 +171,8 @@ void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct
 void deleted_forget(struct catalog *c, const struct inode *i, struct catalog_deleted *d, bool undone);
 void trash_mark_unwanted(struct catalog *c, uint64_t ino, bool unwanted); /* while it has a name */
 void trash_keep(struct catalog *c, const struct inode *i, struct catalog_deleted *d);
-void trash_reopen(struct catalog *c, const struct inode *i); /* if it is kept: somebody uses it after all */
+/* Somebody uses a deleted file after all: it leaves the trash, and answers from before do not count. */
+void trash_reopen(struct catalog *c, const struct inode *i);
 void trash_follow(struct catalog *c, const struct inode *i); /* if it is kept: its queue and its sum */
 void trash_set_clock(struct catalog *c, uint64_t clock);     /* unless it is further */
 struct catalog_trash trash_load(struct catalog *c, project_t project);

@@ -287,7 +287,7 @@ void trash_reopen(struct catalog *c, const struct inode *i)
 {
 	struct catalog_deleted d;
 
-	if (i->nlink > 0 || !catalog_deleted(c, i->ino, &d) || !d.kept)
+	if (i->nlink > 0 || !catalog_deleted(c, i->ino, &d))
 		return;
 	make_orphan(c, i, &d);
 	d.since = c->index;

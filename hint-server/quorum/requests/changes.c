@@ -1,5 +1,6 @@
 /* Decides about a change that waits: it is proposed, refused, answered without the log, or waits on. */
 #include "common/base/mem.h"
+#include "hint-server/catalog/inventory.h"
 #include "hint-server/quorum/requests/private.h"
 
 #include <sys/stat.h>
@@ -10,13 +11,20 @@
 
 /* --- the shared lease that needs no log entry --- */
 
+static bool is_only_for_pins(struct hint *h, const struct catalog_inode *i)
+{
+	struct catalog_history history;
+
+	return i->fields.nlink == 0 && catalog_history(h->catalog, i->fields.ino, &history) && history.kept;
+}
+
 static bool shared_suffices(struct hint *h, const struct request *r, struct catalog_inode *i)
 {
 	const struct msg_op_lease *op = &r->m.op_lease;
 
 	return r->m.type == MSG_TYPE_op_lease && op->mode == LEASE_SHARED &&
 	       catalog_inode(h->catalog, op->ino, i) && S_ISREG(i->fields.mode) && !i->holder &&
-	       !i->unclean && !i->damaged && op->above <= i->fields.epoch;
+	       !i->unclean && !i->damaged && op->above <= i->fields.epoch && !is_only_for_pins(h, i);
 }
 
 static void grant_shared(struct hint *h, struct request *r, const struct catalog_inode *i)

@@ -229,6 +229,33 @@ void scenario_t3(struct cluster *c)
 	stage_end(c);
 }
 
+/* The round of questions began without the writer, and a slow answer ends it after the writer's reclaim. */
+void scenario_t3_early(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+	uint64_t disk, of_disk = make_open(b, "disk.raw", &disk);
+	uint64_t temporary, of_other = make_open(a, "tmp", &temporary);
+	struct stage_rule *answers;
+
+	set_trash(c, 20);
+	stage_cut_hints(c, cluster_access_id(2), true);
+	close_file(a, temporary, of_other);
+	delete (a, "tmp"); /* this ends the writer's session */
+	stage_wait(c, 10 * NSEC_SEC);
+	answers = stage_drop(c, MSG_TYPE_orphan_answer, cluster_access_id(3), 0);
+	delete (a, "disk.raw");
+	must(c, stage_await_hit(c, answers, 500, 10 * NSEC_MSEC), "a round begins");
+	stage_cut_hints(c, cluster_access_id(2), false);
+	stage_wait(c, 1500 * NSEC_MSEC);
+	answers->times = 0;
+	stage_wait(c, 50 * NSEC_SEC);
+	if (!inode_of(c, disk).deleted)
+		world_fail(&c->w, "T3: the trash has purged a file whose writer has returned");
+	close_file(b, disk, of_disk);
+	set_trash(c, 0);
+	stage_end(c);
+}
+
 void shape_t4(struct shape *s)
 {
 	shape_trash_trap(s);

@@ -1,4 +1,5 @@
-/* Traps S20 to S22, S25 and S26: what shows through a clone, and what has changed. */
+/* Traps S19 to S22, S25 and S26: what shows through a clone, and what has changed. */
+#include "hint-server/catalog/catalog.h"
 #include "tests/sim/scenarios/snapshots/shots.h"
 
 /* The units of file 0 are 512 bytes. */
@@ -108,6 +109,47 @@ void scenario_s25(struct cluster *c)
 	shots_write(a, clone, ALL_PAGES - 1, 1);
 	new = shots_snapshot(a, clone);
 	expect_changed(a, new, old, ALL_PAGES - 30);
+	stage_end(c);
+}
+
+/* A file with a snapshot is deleted while its reader is cut off. Only its pinned pages stay. */
+void scenario_s19_returns(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+
+	(void)shots_snapshot(a, 1);
+	shots_write(a, 1, 0, BLOCK_PAGES);
+	d->read_only = true;
+	shots_need(c, stage_close(a, 1) == 0, "close");
+	shots_read_file(d, 1);
+	stage_cut_hints(c, d->n->id, true);
+	shots_need(c, stage_unlink_file(a, 1) == 0, "the file is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_cut_hints(c, d->n->id, false);
+	stage_expect(c, stage_read(d, 1, 0, 1) == -ESTALE, "S19: a reader finds the file gone");
+	stage_end(c);
+}
+
+/* The access server that frees the other pages restarts. */
+void scenario_s19_repairer(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct stage_rule *frees;
+	struct catalog_inode i;
+
+	(void)shots_snapshot(a, 1);
+	shots_write(a, 1, 0, BLOCK_PAGES);
+	shots_need(c, stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0, "the file is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 500 * NSEC_MSEC);
+	frees = stage_drop(c, MSG_TYPE_write, 0, 0);
+	shots_need(c, stage_await_hit(c, frees, 3000, 10 * NSEC_MSEC), "its pages are being freed");
+	for (unsigned site = 1; site <= 3; site++)
+		keeper_kill(stage_access(c, site));
+	stage_lift(c);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, stage_inode(c, 1, &i) && !i.pins_due, "P8: the successor ends that work");
 	stage_end(c);
 }
 
