@@ -18,6 +18,7 @@ static void recovered(struct file *f)
 
 	lease_granted(f, LEASE_EXCLUSIVE);
 	recovery_apply(r);
+	repair_note_recovered(f);
 	local_recovered(f);
 	if (f->ledger.inherited)
 		replay_prepare(f);

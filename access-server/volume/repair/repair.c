@@ -161,7 +161,7 @@ void repair_lease_ends(struct file *f)
 	mend_stop(f);
 	fill_stop(f);
 	f->repair.repaired_at = 0;
-	f->repair.only = f->repair.to_move.wanted = false;
+	f->repair.only = f->repair.to_move.wanted = f->repair.found_lagging = false;
 }
 
 void repair_succeeded(struct file *f)
@@ -789,7 +789,7 @@ static void end_repair(struct file *f)
 		file_report(f, OUTCOME_DOWNGRADE);
 		return;
 	}
-	if (!f->repair.repaired_at && f->lease.stale_reported)
+	if (!f->repair.repaired_at && (f->lease.stale_reported || f->repair.found_lagging))
 		f->repair.repaired_at = f->v->now;
 	file_report(f, OUTCOME_IN_SYNC);
 	if (f->repair.repaired_at)
@@ -872,6 +872,12 @@ static void repair_run(struct file *f)
 	/* Held only for this: either all is repaired, or nothing more can be done now. */
 	if (f->repair.only)
 		file_report(f, OUTCOME_RELEASE);
+}
+
+/* An earlier holder may have begun to rebuild what lags, on a server that this recovery has sealed. */
+void repair_note_recovered(struct file *f)
+{
+	f->repair.found_lagging = f->blocks.unsynced_n || !stale_empty(&f->blocks.stale);
 }
 
 /* The next exclusive holder repairs it, or the background repair does. */

@@ -14,6 +14,7 @@
 
 struct file_repair {
 	struct repair *run;
+	bool found_lagging;            /* by the recovery with which this lease began */
 	nsec_t repaired_at;            /* under this lease, to the end, or a move stopped; 0: neither */
 	bool wanted;                   /* a reader has noticed that the file needs repair */
 	bool only;                     /* the file is held for background work and nothing else */
@@ -59,6 +60,7 @@ struct vol_repair {
 /* --- repair.c --- */
 
 void repair_on_timer(struct volume *v, struct vol_timer *t); /* of resync_schedule() */
+void repair_note_recovered(struct file *f);
 void repair_note_blank(struct file *f);                      /* after OUTCOME_BLANK */
 void repair_soon(struct file *f); /* the lease was just granted */
 /* Until when repair goes on in spite of a recall; 0: it stops. */
