@@ -68,6 +68,7 @@ enum catalog_bug {
 	CATALOG_BUG_RETURN_UNSEEN,    /* T3: ... or goes there by answers from before that */
 	CATALOG_BUG_PINNED_SERVED,    /* S19: a file that stays only for its pins is served */
 	CATALOG_BUG_REPAIRER_REFUSED, /* P8: ... or is refused to its own holder */
+	CATALOG_BUG_ORIGIN_RETURNS,   /* S19: ... or is served again when its last pin has gone */
 	CATALOG_BUG_ALL_SMALL,        /* T4: every kept file counts as small */
 	CATALOG_BUG_TRASH_FREES,      /* the live pages of a kept origin are freed */
 	CATALOG_BUG_UNDELETE_UNSEEN,  /* a restore from the trash recalls no lease of the directory */

@@ -886,6 +886,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_RETURN_UNSEEN), BY_SCENARIO("t3-early")},
         {"pinned-served", "S19: a reader returns to a deleted file with a snapshot, and reads zeros",
          BUGS(CATALOG_BUG_PINNED_SERVED), BY_SCENARIO("s19-returns")},
+        {"origin-returns", "S19: it does so when the snapshot has gone, too",
+         BUGS(CATALOG_BUG_ORIGIN_RETURNS), BY_SCENARIO("s19-returns")},
         {"repairer-refused", "P8: or its repairer restarts, and holds it for ever",
          BUGS(CATALOG_BUG_REPAIRER_REFUSED), BY_SCENARIO("s19-repairer")},
         {"all-small", "T4: an image counts as small", BUGS(CATALOG_BUG_ALL_SMALL), BY_SCENARIO("t4")},

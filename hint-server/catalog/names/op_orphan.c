@@ -2,6 +2,27 @@
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/records/db.h"
 
+/* Origins that stayed only for its pins go with it. As orphans they would stay for a client that has returned
+ * with an old handle, and would read as zeros (trap S19). */
+static void remove_with_origins(struct catalog *c, struct inode *i)
+{
+	uint64_t kept[LAYERS_MAX];
+	struct base b;
+	struct inode origin;
+	unsigned n = 0;
+
+	if (catalog_level(c) < LEVEL_TRASH || !base_load(c, i, &b, NULL))
+		b.layers = 0;
+	for (const struct layer *l = b.layer; l < b.layer + b.layers; l++)
+		if (inode_load(c, l->origin, &origin) && origin.pinning & PIN_KEPT)
+			kept[n++] = l->origin;
+	inode_remove(c, i);
+	/* The nearest one first: its own base has only those that follow. */
+	for (unsigned k = 0; k < n; k++)
+		if (inode_load(c, kept[k], &origin) && !inode_pinned(c, &origin))
+			inode_remove(c, &origin);
+}
+
 /* `i` is an orphan without a record of its name. */
 static void collect(struct catalog *c, struct inode *i)
 {
@@ -9,7 +30,7 @@ static void collect(struct catalog *c, struct inode *i)
 		pins_keep(c, i);
 		inode_store(c, i);
 	} else {
-		inode_remove(c, i);
+		remove_with_origins(c, i);
 	}
 }
 

@@ -116,8 +116,8 @@ void scenario_s25(struct cluster *c)
 void scenario_s19_returns(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	struct image *shot = shots_snapshot(a, 1);
 
-	(void)shots_snapshot(a, 1);
 	shots_write(a, 1, 0, BLOCK_PAGES);
 	d->read_only = true;
 	shots_need(c, stage_close(a, 1) == 0, "close");
@@ -128,6 +128,9 @@ void scenario_s19_returns(struct cluster *c)
 	stage_wait(c, 30 * NSEC_SEC);
 	stage_cut_hints(c, d->n->id, false);
 	stage_expect(c, stage_read(d, 1, 0, 1) == -ESTALE, "S19: a reader finds the file gone");
+	shots_delete(a, shot);
+	stage_wait(c, 10 * NSEC_SEC);
+	stage_expect(c, stage_read(d, 1, 0, 1) == -ESTALE, "S19: also after its last pin");
 	stage_end(c);
 }
 
@@ -163,8 +166,8 @@ static enum simnet_verdict withhold_base(void *ctx UNUSED, struct node *from UNU
 	return of_base && m->read_reply.block < first_answered ? SIMNET_DROP : SIMNET_PASS;
 }
 
-/* A read spans two blocks. One is answered after the lease has expired, and the other under the next lease, which
- * has the same epoch. */
+/* A read spans two blocks. One is answered after the lease has expired, and the other under the next lease,
+ * which has the same epoch. */
 void scenario_s26(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3), *e = stage_client(c, 3);
