@@ -50,8 +50,8 @@ static int get_size(int fd, int how, uint64_t *size)
 	return 0;
 }
 
-/* Reaching an inode by its number makes its name expire. Closes `fd` before the lookup: if a directory above has
- * been renamed, the lookup ends there, and the kernel drops only what is unused below it. */
+/* Reaching an inode by its number makes its name expire. Closes `fd` before the lookup: if a directory above
+ * has been renamed, the lookup ends there, and the kernel drops only what is unused below it. */
 static int ask_name(int fd)
 {
 	char link[32], path[4096];

@@ -277,6 +277,7 @@ void writer_ungate(struct file *f); /* a flush has ended: sends records that wai
 struct version block_ungated(const struct block *b); /* its newest version that waits at no gate */
 uint64_t file_ungated(const struct file *f);         /* no record up to this one does */
 void record_logged(struct record *r);
+void record_owed(struct record *r); /* a program has been told of something that needs it */
 void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */

@@ -170,6 +170,11 @@ void record_logged(struct record *r)
 	r->logged = true;
 }
 
+void record_owed(struct record *r)
+{
+	r->owed = true;
+}
+
 void writer_set_gate(struct file *f)
 {
 	f->blocks.gate = f->blocks.n;

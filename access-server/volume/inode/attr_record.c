@@ -128,7 +128,7 @@ void attr_owed(struct file *f, uint64_t end)
 		size = a.size;
 	}
 	if (grows)
-		grows->owed = true;
+		record_owed(grows);
 }
 
 bool attr_write_ahead(struct file *f)

@@ -55,5 +55,5 @@ struct scan_op *scan_op_new(struct file *f, struct vol_req *req, void (*run)(str
 /* Scans these blocks and calls run() again. */
 void scan_op_more(struct scan_op *op, uint64_t first, uint64_t last);
 void scan_op_end(struct scan_op *op);
-/* False: its lease is gone, so the file may have left its servers. It has ended, and its request waits again. */
+/* False: its lease is gone, and the file may have left its servers. It ends, and its request waits again. */
 bool scan_op_goes_on(struct scan_op *op);
