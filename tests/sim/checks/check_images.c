@@ -203,12 +203,17 @@ static void verify(struct client *cl, struct image *i)
 
 static void take_last(struct client *cl)
 {
-	const struct image_source from[] = {{.file = 0}, {.file = 1}, {.file = 2}};
+	struct image_source from[3];
 	const struct image *i;
-	unsigned tries = TRIES - 6;
+	unsigned tries = TRIES - 6, n = 0;
 
+	for (uint32_t f = 0; f < ARRAY_LEN(from); f++)
+		if (!cl->c->hist.file[f].gone)
+			from[n++] = (struct image_source){.file = f};
+	if (n == 0)
+		return;
 	do
-		i = images_take(cl, from, ARRAY_LEN(from), false, nothing);
+		i = images_take(cl, from, n, false, nothing);
 	while (finish(cl) < 0 && again(cl, &tries, "taking", i));
 }
 

@@ -180,8 +180,9 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		return;
 	}
 	file->guessed |= HAS(r, f, GUESSED) || may_end_in_hole(&r->c->hist, f, i.fields.size);
-	/* The only copy of a block that nobody has synced may be unreadable. */
-	file->gone |= HAS(r, f, THIN) && some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f);
+	/* The only copy of a block that nobody has synced may be unreadable, or wait for a replaced disk. */
+	file->gone |= HAS(r, f, THIN) && (some_disk_has_rotted(r->c) || HAS(r, f, WAITS)) &&
+	              !has_synced_data(&r->c->hist, f);
 	if (!file->gone && !HAS(r, f, WAITS) && !HAS(r, f, DAMAGED) && has_lost_last_write(r->c, cl, f)) {
 		file->gone = true;
 		return;

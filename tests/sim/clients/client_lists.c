@@ -54,7 +54,7 @@ void client_list_given_up(struct client *cl)
 	cl->list.names = NULL;
 }
 
-/* Nothing comes to the root or leaves it. */
+/* Nothing comes to the root or leaves it, but for a file that the operator gives up after a restore. */
 static void check_root(struct client *cl)
 {
 	const struct listing *l = &cl->list;
@@ -64,7 +64,7 @@ static void check_root(struct client *cl)
 	             (c->restored || !l->ino[ROOT_FOUND]);
 
 	for (unsigned i = 0; i < FILES_IN_ROOT; i++)
-		whole &= l->ino[i] == cl->c->hist.file[i].ino;
+		whole &= l->ino[i] == c->hist.file[i].ino || (!l->ino[i] && c->restored && c->hist.file[i].gone);
 	if (!whole)
 		world_fail(&cl->c->w, "P3: client %u on %u lists the root without all that is there, or twice",
 		           cl->id, cl->n->id);
