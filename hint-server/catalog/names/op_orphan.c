@@ -1,4 +1,5 @@
 /* The end of files that nobody has open any more: at once, or after their time in the trash (trash.h). */
+#include "common/base/mem.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -6,21 +7,27 @@
  * with an old handle, and would read as zeros (trap S19). */
 static void remove_with_origins(struct catalog *c, struct inode *i)
 {
-	uint64_t kept[LAYERS_MAX];
-	struct base b;
-	struct inode origin;
-	unsigned n = 0;
+	uint64_t *kept = NULL;
+	size_t n = 0;
+	bool more = true;
 
-	if (catalog_level(c) < LEVEL_TRASH || !base_load(c, i, &b, NULL))
-		b.layers = 0;
-	for (const struct layer *l = b.layer; l < b.layer + b.layers; l++)
-		if (inode_load(c, l->origin, &origin) && origin.pinning & PIN_KEPT)
+	for (struct inode gone = *i, origin; more;) {
+		struct base b;
+
+		if (catalog_level(c) < LEVEL_TRASH || !base_load(c, &gone, &b, NULL))
+			b.layers = 0;
+		for (const struct layer *l = b.layer; l < b.layer + b.layers; l++) {
+			if (!inode_load(c, l->origin, &origin) || !(origin.pinning & PIN_KEPT))
+				continue;
+			kept = mem_resize(kept, n + 1, sizeof(*kept));
 			kept[n++] = l->origin;
-	inode_remove(c, i);
-	/* The nearest one first: its own base has only those that follow. */
-	for (unsigned k = 0; k < n; k++)
-		if (inode_load(c, kept[k], &origin) && !inode_pinned(c, &origin))
-			inode_remove(c, &origin);
+		}
+		inode_remove(c, &gone);
+		/* One that is still pinned is listed again with its last user. */
+		for (more = false; !more && n > 0;)
+			more = inode_load(c, kept[--n], &gone) && !inode_pinned(c, &gone);
+	}
+	mem_free(kept);
 }
 
 /* `i` is an orphan without a record of its name. */

@@ -7,7 +7,7 @@
  *
  * Each layer of each base is pinned, from the entry that makes the file to the one that removes it. A file with
  * pins is never removed (trap S19): it is kept without a name, and becomes an orphan again with its last
- * pin. */
+ * pin. From LEVEL_TRASH on, op_orphan.c then removes it at once. */
 #include "hint-server/catalog/records/db.h"
 
 #define PIN_RECORD_BYTES 20
