@@ -64,7 +64,8 @@ static void check_root(struct client *cl)
 	             (c->restored || !l->ino[ROOT_FOUND]);
 
 	for (unsigned i = 0; i < FILES_IN_ROOT; i++)
-		whole &= l->ino[i] == c->hist.file[i].ino || (!l->ino[i] && c->restored && c->hist.file[i].gone);
+		whole &= l->ino[i] == c->hist.file[i].ino ||
+		         (!l->ino[i] && c->restored && c->hist.file[i].gone);
 	if (!whole)
 		world_fail(&cl->c->w, "P3: client %u on %u lists the root without all that is there, or twice",
 		           cl->id, cl->n->id);
