@@ -271,6 +271,11 @@ def siblings(cluster):
     expect("a path means only itself", [e["path"] for e in entries(cluster, "/many/1")] == ["/many/1/f"])
 
 
+def sync_names(*directories):
+    """A site that has a directory for itself tells the catalog of its changes later."""
+    run(["sync", *directories])
+
+
 def made_again(cluster):
     disk, top = guest(cluster, "/again")
     shutil.rmtree(f"{top}/.snapshots")
@@ -281,15 +286,18 @@ def made_again(cluster):
     shutil.rmtree(top)
     os.mkdir(mount(cluster) + "/open")
     os.symlink("open", top)
+    sync_names(mount(cluster))
     trash(cluster, "restore", disk.at(), well=2, says="that name is taken")
     os.rename(top, top + ".link")
     os.mkdir(top)
     for uid, mode in ((NOBODY, 0o750), (0, 0o755)):
         os.chown(top, uid, 0)
         os.chmod(top, mode)
+        sync_names(mount(cluster), top)
         trash(cluster, "restore", disk.at(), well=2, says="another owner, group, mode or ACL")
     expect("the stranger has got nothing", not os.listdir(top) and not os.listdir(mount(cluster) + "/open"))
     os.chmod(top, 0o750)
+    sync_names(top)
     trash(cluster, "restore", disk.at())
     expect("only what was asked for is back", os.listdir(top) == ["disk.raw"])
     same(disk.at(2), disk.bytes)
