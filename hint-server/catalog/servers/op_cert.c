@@ -160,6 +160,9 @@ static enum status next_generation(struct catalog_cert *cert, const struct msg_o
 		return STATUS_INVALID;
 	if (op->what == CERT_ENROL && cert_is_revoked(cert))
 		return STATUS_NOT_PERMITTED;
+	if (op->what == CERT_ISSUE && op->generation == cert->generation && !cert_is_revoked(cert) &&
+	    memcmp(cert->key, op->key.p, TLS_KEY_BYTES) == 0)
+		return STATUS_EXISTS; /* the command has asked again before its first entry was applied */
 	if (op->generation <= cert->generation)
 		return STATUS_MOVED;
 	if (op->what == CERT_ISSUE || cert->generation == 0) /* nobody leaves a project by renewing */

@@ -60,6 +60,7 @@ Test(certs, only_the_administrator_ends_a_revocation)
 	cr_assert_eq(change(CERT_RENEW, 0), STATUS_MOVED);
 	cr_assert_eq(change(CERT_ISSUE, 1), STATUS_MOVED);
 	cr_assert_eq(change(CERT_ISSUE, 2), STATUS_OK);
+	cr_assert_eq(change(CERT_ISSUE, 2), STATUS_EXISTS, "a repeated order is no conflict");
 	cr_assert(is_revoked(1, 2) && !is_revoked(2, 2));
 }
 
