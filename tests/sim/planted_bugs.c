@@ -568,6 +568,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_LOAN_FORGOTTEN), BY_SCENARIO("j3-dies")},
         {"heir-silent", "J3: a dead writer's loan stays lent while another one holds its file",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("j3-heir")},
+        {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
+         BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"no-overwrite", "J4: at the quota every write is refused",
          BUGS(VOLUME_BUG_NO_OVERWRITE), BY_SCENARIO("j4")},
         {"old-ids-unseen", "J5: a project counts as moved while a host has ids of the old list",

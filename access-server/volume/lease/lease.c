@@ -142,7 +142,7 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	}
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
-	f->lease.recovery_untold = r->recover && (file_project(f->ino) || f->blocks.pinned);
+	f->lease.recovery_untold = r->recover;
 	uses_granted(f, (enum lease_mode)r->granted, r->watched);
 }
 

@@ -35,7 +35,7 @@ struct file_lease {
 	bool unserved;     /* its recovery failed, so the lease can only be released */
 	bool given_up;     /* its records were dropped, perhaps with intents that the recovery had replayed */
 	bool stale_reported; /* the catalog has a stale map of the file that is not empty */
-	bool recovery_untold; /* the catalog takes a project's file to be in recovery, and frees no old copy */
+	bool recovery_untold; /* the catalog takes the file to be in recovery, and frees no old copy */
 	struct vol_timer timer;
 	struct lease_call *call;
 

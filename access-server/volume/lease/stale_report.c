@@ -6,8 +6,8 @@
  * lease. The opposite is never reported early: bits set in this epoch go with the release, and if there is
  * none, the next grant recovers and asks the replicas themselves.
  *
- * The same report ends the recovery of a project's file, so that copies outside its sites get deleted.
- * And that of a stamped file, whose snapshots may wait for it (trap S11). */
+ * The same report ends a recovery. Until then no core server deletes a copy that belongs elsewhere, a dead
+ * writer's loan stays lent, and snapshots may wait (trap S11). */
 #include "access-server/volume/lease/machine.h"
 
 #define ASK_AGAIN NSEC_SEC

@@ -219,6 +219,29 @@ void scenario_a4_around(struct cluster *c)
 	stage_end(c);
 }
 
+/* The holder dies before the server that a replica has left has deleted its copy. The next holder recovers the
+ * file and keeps it, as a guest keeps its disk. */
+void scenario_a4_recovered(struct cluster *c)
+{
+	const struct node *old;
+	struct store_file left;
+	struct story s;
+
+	begin(c, &s);
+	old = stage_core(c, s.old, 0);
+	stage_drop(c, MSG_TYPE_q_files, old->id, 0);
+	stage_expect(c, move(c, s.old, s.new) && wait_whole(c), "the replica moves");
+	stage_expect(c, stage_write(s.a, FILE, 0, 4, true) == 0, "second write");
+	stage_wait(c, NSEC_SEC);
+	stage_crash(c, s.a->n->id, true);
+	stage_expect(c, stage_write(s.b, FILE, 4, 4, true) == 0, "B takes the file over");
+	stage_expect(c, store_get_file(old->store, c->hist.file[FILE].ino, &left), "the old copy is left");
+	stage_lift(c);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, !store_get_file(old->store, c->hist.file[FILE].ino, &left), "P8: the old copy goes");
+	stage_end(c);
+}
+
 void shape_drained(struct shape *s)
 {
 	shape_three_sites(s);
