@@ -66,6 +66,7 @@ enum catalog_bug {
 	CATALOG_BUG_OLD_ROUND,        /* T1: op_orphan_gone counts for a later deletion */
 	CATALOG_BUG_STAYS_KEPT,       /* T3: a file stays in the trash although its writer is back */
 	CATALOG_BUG_RETURN_UNSEEN,    /* T3: ... or goes there by answers from before that */
+	CATALOG_BUG_READER_KEPT,      /* T5: a file stays kept under a reader that has recovered it */
 	CATALOG_BUG_PINNED_SERVED,    /* S19: a file that stays only for its pins is served */
 	CATALOG_BUG_REPAIRER_REFUSED, /* P8: ... or is refused to its own holder */
 	CATALOG_BUG_ORIGIN_RETURNS,   /* S19: ... or is served again when its last pin has gone */

@@ -192,6 +192,13 @@ static void make_room(struct hint *h, struct lessee *s)
 	}
 }
 
+static bool is_nameless(struct hint *h, uint64_t ino)
+{
+	struct catalog_inode i;
+
+	return catalog_inode(h->catalog, ino, &i) && i.fields.nlink == 0;
+}
+
 static void note(struct hint *h, struct lessee *s, uint64_t ino, unsigned what)
 {
 	struct ilease *il = lease_get(h, ino);
@@ -208,18 +215,18 @@ static void note(struct hint *h, struct lessee *s, uint64_t ino, unsigned what)
 			d->spare_check = 0;
 			DL_DELETE2(s->holds, d, s_prev, s_next);
 			DL_APPEND2(s->holds, d, s_prev, s_next);
-			d->granted_at = hint_now(h);
-			continue;
+		} else {
+			trim_count(h, s);
+			d = mem_new(sizeof(*d));
+			d->lessee = s;
+			d->il = il;
+			d->what = (uint8_t)w;
+			DL_APPEND(il->holds, d);
+			DL_APPEND2(s->holds, d, s_prev, s_next);
+			s->n_holds++;
 		}
-		trim_count(h, s);
-		d = mem_new(sizeof(*d));
-		d->lessee = s;
-		d->il = il;
-		d->what = (uint8_t)w;
 		d->granted_at = hint_now(h);
-		DL_APPEND(il->holds, d);
-		DL_APPEND2(s->holds, d, s_prev, s_next);
-		s->n_holds++;
+		d->nameless = w == RECALL_DATA && is_nameless(h, ino);
 	}
 }
 
@@ -283,7 +290,9 @@ void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 	lease_maybe_free(h, il);
 }
 
-/* Nothing can change it any more, and its number is not used again. A recall under way ends as usual. */
+/* Nothing can change it any more, and its number is not used again. A recall under way ends as usual.
+ * Whoever got a lease after the deletion may have been without a session when the others were asked, and
+ * may still read the file (trap T5). */
 void lease_inode_removed(struct hint *h, uint64_t ino)
 {
 	struct ilease *il = lease_find(h, ino);
@@ -291,9 +300,12 @@ void lease_inode_removed(struct hint *h, uint64_t ino)
 
 	if (!il)
 		return;
-	DL_FOREACH_SAFE(il->holds, d, next)
-		if (!d->recall)
+	DL_FOREACH_SAFE(il->holds, d, next) {
+		if (d->nameless)
+			recall_hold(h, d);
+		else if (!d->recall)
 			hold_drop(h, d);
+	}
 	lease_maybe_free(h, il);
 }
 

@@ -114,7 +114,7 @@ void lease_ack(struct hint *h, const struct msg *m);
 void lease_release_proposed(struct hint *h, const struct msg *m); /* an op_release */
 void lease_release_over(struct hint *h, const struct msg *m);     /* ... was applied, or refused */
 void lease_holder_changed(struct hint *h, uint64_t ino);
-void lease_inode_removed(struct hint *h, uint64_t ino); /* forgets its shared leases */
+void lease_inode_removed(struct hint *h, uint64_t ino); /* ends its shared leases */
 /* A recall is overdue: the session's heartbeats are not answered (trap B3). */
 bool lease_overdue(const struct hint *h, const struct sess *s);
 /* Outstanding recalls of a session, as records for a heartbeat reply. */

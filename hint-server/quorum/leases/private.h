@@ -25,6 +25,7 @@ struct hold {
 	struct lessee *lessee;
 	struct ilease *il;
 	uint8_t what;
+	bool nameless;                  /* on the data of a file that had no name when it was granted */
 	nsec_t granted_at;
 	uint64_t recall;                /* id of the recall; 0: none */
 	nsec_t recalled_at, resend_at;

@@ -1,4 +1,4 @@
-/* The trash: random runs, and its traps T1 to T4. */
+/* The trash: random runs, and its traps T1 to T5. */
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -293,6 +293,45 @@ void scenario_t4(struct cluster *c)
 }
 
 /* The ids that a member gets, added up, and how many. */
+/* By the seed, the reader has to recover the file, and the core servers restart and so forget the purge. */
+void scenario_t5(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 4), *b = stage_client(c, 2), *d = stage_client(c, 3);
+	const uint64_t ino = c->hist.file[1].ino;
+	const bool recovers = c->shape.seed & 2;
+
+	set_trash(c, 20);
+	b->read_only = true;
+	must(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 1) == 0, "the reader begins");
+	stage_cut_hints(c, b->n->id, true);
+	must(c, stage_write(a, 1, 1, 1, true) == 0, "a write");
+	if (recovers) {
+		stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+		stage_crash(c, a->n->id, true);
+	} else {
+		must(c, stage_close(a, 1) == 0, "a close");
+	}
+	must(c, stage_unlink_file(d, 1) == 0, "the file is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 10 * NSEC_SEC);
+	must(c, inode_of(c, ino).kept, "the file of a reader without a session is kept");
+	stage_cut_hints(c, b->n->id, false);
+	stage_wait(c, 3 * NSEC_SEC);
+	must(c, stage_read(b, 1, 1, 1) == 0, "the reader goes on");
+	stage_wait(c, 30 * NSEC_SEC);
+	for (unsigned site = 1; site <= 3 && c->shape.seed & 1; site++)
+		stage_reboot(c, cluster_core_id(site, 0), false);
+	stage_wait(c, 2 * NSEC_SEC);
+	const int rc = stage_read(b, 1, 2, 1);
+
+	if (rc != (recovers ? 0 : -ESTALE))
+		world_fail(&c->w, "T5: a read after the trash's time ends with %d", rc);
+	stage_lift(c);
+	(void)stage_close(b, 1);
+	set_trash(c, 0);
+	stage_end(c);
+}
+
 static uint64_t listed(struct cluster *c, project_t member_of, size_t *n)
 {
 	json_t *args = json_pack("{s:i}", "asker", member_of), *row;
