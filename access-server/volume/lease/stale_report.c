@@ -35,8 +35,12 @@ void stale_report_clean(struct file *f)
 
 	CHECK(stale_empty(&f->blocks.stale));
 	if (!(f->lease.stale_reported || f->lease.recovery_untold) || f->lease.call || f->blocks.unclean ||
-	    f->lease.phase != PHASE_IDLE || !vol_session_valid(f->v))
+	    f->lease.phase != PHASE_IDLE)
 		return;
+	if (!vol_session_valid(f->v)) { /* it may become valid again without a reclaim */
+		resync_schedule(f, ASK_AGAIN);
+		return;
+	}
 	m.op_release.to = LEASE_EXCLUSIVE;
 	report_fill(f, REPORT_UNCHANGED, &m.op_release); /* the current size may not be durable yet */
 	/* What was repaired is good only as long as no disk forgets it. */

@@ -236,6 +236,11 @@ void scenario_a4_recovered(struct cluster *c)
 	stage_crash(c, s.a->n->id, true);
 	stage_expect(c, stage_write(s.b, FILE, 4, 4, true) == 0, "B takes the file over");
 	stage_expect(c, store_get_file(old->store, c->hist.file[FILE].ino, &left), "the old copy is left");
+	if (c->shape.seed % 2) { /* its session has lapsed when it would report the recovery */
+		stage_cut_hints(c, s.b->n->id, true);
+		stage_wait(c, 2 * NSEC_SEC);
+		stage_cut_hints(c, s.b->n->id, false);
+	}
 	stage_lift(c);
 	stage_wait(c, 30 * NSEC_SEC);
 	stage_expect(c, !store_get_file(old->store, c->hist.file[FILE].ino, &left), "P8: the old copy goes");
