@@ -78,6 +78,7 @@ enum hint_bug {
 	HINT_BUG_OLD_ANSWER,          /* T1: an answer from an earlier round counts for a later deletion */
 	HINT_BUG_TRASH_BY_WALL,       /* T2: kept files age by the wall clock */
 	HINT_BUG_PURGE_UNTOLD,        /* T5: a reader keeps its lease on a file that was purged */
+	HINT_BUG_PURGE_SHUTS_OUT,     /* T5: its recall ends a session that was only cut off */
 	HINT_BUG_REBUILD_EMPTY,       /* B15: a dead disk counts as empty */
 	HINT_BUG_REBUILD_UNKNOWN,     /* B15: so does one of unknown usage */
 	HINT_BUG_REBUILD_DARK_SITE,   /* B15: the time runs while the whole site is off */

@@ -890,6 +890,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_PURGE_UNTOLD), BY_SCENARIO("t5")},
         {"reader-kept", "T5: or the file is purged although that reader has recovered it and holds it",
          BUGS(CATALOG_BUG_READER_KEPT), BY_SCENARIO("t5")},
+        {"purge-shuts-out", "T5: a purge ends the session of a former reader that is cut off",
+         BUGS(HINT_BUG_PURGE_SHUTS_OUT), BY_SCENARIO("t5-cut")},
         {"pinned-served", "S19: a reader returns to a deleted file with a snapshot, and reads zeros",
          BUGS(CATALOG_BUG_PINNED_SERVED), BY_SCENARIO("s19-returns")},
         {"origin-returns", "S19: it does so when the snapshot has gone, too",

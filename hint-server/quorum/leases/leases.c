@@ -530,9 +530,16 @@ nsec_t leases_tick(struct hint *h, nsec_t now)
 {
 	nsec_t next = NSEC_NEVER;
 	struct ilease *il;
-	struct hold *d;
+	struct hold *d, *after;
 
-	DL_FOREACH2(h->leader->leases.recalled, d, r_next) {
+	DL_FOREACH_SAFE2(h->leader->leases.recalled, d, after, r_next) {
+		/* No claim waits for the recall of a removed file, and it must end no session (trap S12). */
+		if (d->nameless && now >= d->lessee->shared_until) {
+			il = d->il;
+			hold_drop(h, d);
+			lease_maybe_free(h, il);
+			continue;
+		}
 		if (now >= d->resend_at) {
 			d->resend_at = now + RECALL_RESEND;
 			send_shared_recall(h, d);

@@ -332,6 +332,35 @@ void scenario_t5(struct cluster *c)
 	stage_end(c);
 }
 
+/* Site 2 has read the file after its deletion and closed it. It holds another one. */
+void scenario_t5_cut(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 4), *b = stage_client(c, 2);
+	const uint64_t ino = c->hist.file[1].ino, held = c->hist.file[0].ino;
+
+	set_trash(c, 10);
+	must(c, stage_open(b, 0) == 0 && stage_write(b, 0, 0, 1, true) == 0, "another file is written");
+	const session_id_t session = inode_of(c, held).holder;
+
+	must(c, stage_open(b, 1) == 0 && stage_unlink_file(a, 1) == 0, "the file is deleted while it is open");
+	c->hist.file[1].gone = true;
+	must(c, stage_write(a, 1, 0, 1, true) == 0 && stage_close(a, 1) == 0, "its writer ends");
+	must(c, stage_read(b, 1, 0, 1) == 0 && stage_close(b, 1) == 0, "so does its reader");
+	stage_wait(c, 5 * NSEC_SEC);
+	must(c, inode_of(c, ino).kept, "it is kept");
+	stage_cut_hints(c, b->n->id, true);
+	stage_wait(c, 12 * NSEC_SEC);
+	must(c, !inode_of(c, ino).fields.ino, "it is purged");
+	stage_delay(c, MSG_TYPE_recall_ack, b->n->id, 0, NSEC_SEC);
+	stage_cut_hints(c, b->n->id, false);
+	stage_wait(c, 5 * NSEC_SEC);
+	if (inode_of(c, held).holder != session)
+		world_fail(&c->w, "S12: a purge has ended a session");
+	stage_lift(c);
+	set_trash(c, 0);
+	stage_end(c);
+}
+
 static uint64_t listed(struct cluster *c, project_t member_of, size_t *n)
 {
 	json_t *args = json_pack("{s:i}", "asker", member_of), *row;
