@@ -10,7 +10,7 @@ dc_library(dc_volume
 	snapshots/base_read.c snapshots/survey.c snapshots/view.c
 	locks/locks.c locks/locks_held.c locks/locks_inherit.c locks/patience.c locks/turn.c
 	names/change.c names/deleg.c names/deleg_acquire.c names/deleg_inherit.c names/deleg_load.c names/deleg_move.c
-	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
+	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c names/deleg_undone.c
 	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_lease.c names/meta_recall.c
 	names/last_known.c names/schedules.c
 	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/snapshot.c names/statahead.c names/xattr.c

@@ -568,6 +568,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_LOAN_FORGOTTEN), BY_SCENARIO("j3-dies")},
         {"heir-silent", "J3: a dead writer's loan stays lent while another one holds its file",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("j3-heir")},
+        {"builds-on-lost", "P4: a rename that has waited replaces a file whose own rename was lost",
+         BUGS(VOLUME_BUG_BUILDS_ON_LOST), BY_SCENARIO("p4-moved-waits")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"no-overwrite", "J4: at the quota every write is refused",

@@ -244,6 +244,7 @@ void deleg_lost(struct volume *v)
 	if (lost > 0)
 		sync_failed(v, c->entered);
 	DL_FOREACH_SAFE(c->queue, m, after) {
+		undone_note(v, &m->f);
 		unmake(v, m);
 		deleg_forget(v, m);
 	}
@@ -297,6 +298,7 @@ void deleg_fini(struct volume *v)
 	inherited_names_free(v);
 	loads_free(v);
 	peeks_free(v);
+	mem_free(c->undone.key);
 	if (c->in_call)
 		session_cancel(v->session, &c->call);
 	DL_FOREACH_SAFE(c->holds, h, next) {

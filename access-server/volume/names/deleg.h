@@ -83,6 +83,12 @@ struct ids { /* inode numbers [first, end) that are unused */
 	uint64_t first, end, map;
 };
 
+struct undone { /* the names of the changes that were last lost with a session */
+	uint64_t *key;
+	size_t n, room;
+	nsec_t at;
+};
+
 struct deleg {
 	struct volume *v;
 	struct made *by_ino;
@@ -107,6 +113,7 @@ struct deleg {
 	nsec_t removing_until;    /* ... or removed, */
 	nsec_t linking_until;     /* ... or linked */
 	struct vol_timer push, idle;
+	struct undone undone;
 	struct run {              /* files created one after the other in a directory that is not held */
 		uint64_t dir;
 		unsigned files;
@@ -198,3 +205,7 @@ void deleg_idle(struct volume *v, struct vol_timer *t);
 /* deleg_inherit.c */
 void inherited_names_lost(struct volume *v); /* the session has ended */
 void inherited_names_free(struct volume *v);
+
+/* --- deleg_undone.c --- */
+
+void undone_note(struct volume *v, const struct new_file *change); /* it may never be entered */

@@ -44,6 +44,8 @@ static void count(struct volume *v, const struct row_name *row, int by, bool los
 	const struct new_file c = change_of(row);
 	const uint64_t concerned[] = {c.ino, c.dir, c.to_dir, row->over};
 
+	if (lost)
+		undone_note(v, &c);
 	for (unsigned i = 0; i < ARRAY_LEN(concerned); i++) {
 		struct file *f = concerned[i] ? file_get(v, concerned[i]) : NULL;
 

@@ -348,6 +348,8 @@ void names_submit(struct volume *v, struct vol_req *req)
 	else if ((req->op == VOL_LINK || req->op == VOL_RENAME) &&
 	         file_project(req->ino) != file_project(req->new_ino))
 		vol_complete(v, req, -EXDEV);
+	else if (deleg_builds_on_lost(v, req))
+		vol_complete(v, req, -EIO);
 	else
 		submits[req->op](v, req);
 }

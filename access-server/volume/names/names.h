@@ -91,6 +91,7 @@ void deleg_recalled(struct volume *v, uint64_t dir); /* another server reads the
 void deleg_note_blank(struct volume *v, uint64_t ino); /* a core server's disk is newer than this number */
 uint64_t deleg_ids_used(struct volume *v); /* as in op_hold: the catalog may take back the numbers below */
 void deleg_lost(struct volume *v); /* the session has ended: what was not written back is lost */
+bool deleg_builds_on_lost(struct volume *v, struct vol_req *req); /* it was waiting then, and has to fail */
 void deleg_doubt_ends(struct file *f); /* the file was reclaimed, or is given up */
 void deleg_release_all(struct volume *v); /* the server is about to exit */
 bool deleg_all_released(const struct volume *v);

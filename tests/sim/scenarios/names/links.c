@@ -47,6 +47,23 @@ void scenario_p4_moved(struct cluster *c)
 	held_end(c);
 }
 
+/* The host lives on. Its next rename gives the name away that the lost one had made free. */
+void scenario_p4_moved_waits(struct cluster *c)
+{
+	struct client *a = begin(c), *b = stage_client(c, 2);
+
+	stage_cut_hints(c, a->n->id, true);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_begin_rename(a, 0, 1);
+	stage_expect(c, stage_lookup(b, 1) == 0, "the first rename is lost");
+	stage_lift(c);
+	stage_cut_hints(c, a->n->id, false);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == -EIO, "P4: the second one fails");
+	stage_begin_rename(a, 0, 1);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "a later one does not");
+	stage_end(c);
+}
+
 /* A program writes a new file and renames it over the old one, without an fsync. The data does not reach core
  * servers before the site dies, though the catalog hears everything. */
 void scenario_p4_replaced(struct cluster *c)
