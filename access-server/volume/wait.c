@@ -467,6 +467,8 @@ static enum wait_reason for_sync(struct volume *v, const struct vol_req *req, st
 		return for_leader(v, WAIT_RECLAIM, c);
 	if (f->blocks.unflushed)
 		return not_flushed(f, f->blocks.n, c);
+	if (!f->blocks.map)
+		return for_leader(v, WAIT_MAP, c);
 	return f->blocks.learns ? for_version(f, req, c) : WAIT_LOOP;
 }
 
