@@ -18,6 +18,7 @@
 
 struct repairs {
 	struct repair_given *given;
+	struct recoverer *recoverers;
 	struct passed_over {            /* Files that were scanned lately and given to nobody: */
 		uint64_t from, to;      /* above the first, up to the last */
 		uint64_t files;

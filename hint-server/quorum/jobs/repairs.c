@@ -17,12 +17,27 @@
 #define LOOK_REST (NSEC_MSEC / 12)  /* for each file that was looked at in vain */
 #define GIVEN_FOR (500 * NSEC_MSEC) /* by then its request for the lease has arrived */
 #define GIVEN_MAX 4096
+#define RECOVERER_MIN (2 * NSEC_SEC) /* how long a holder that recovers is left alone */
+#define RECOVERER_MAX (60 * NSEC_SEC)
 
 struct repair_given {
 	uint64_t ino;
 	nsec_t until;
 	UT_hash_handle hh;
 };
+
+/* A file with a new disk whose holder was asked for it during a recovery. */
+struct recoverer {
+	uint64_t ino, epoch;
+	nsec_t until, patience;
+	UT_hash_handle hh;
+};
+
+static void forget_recoverer(struct hint *h, struct recoverer *r)
+{
+	HASH_DEL(h->leader->jobs.repairs.recoverers, r);
+	mem_free(r);
+}
 
 static void forget(struct hint *h, struct repair_given *g)
 {
@@ -39,6 +54,8 @@ void repairs_drop(struct hint *h)
 {
 	while (h->leader->jobs.repairs.given)
 		forget(h, h->leader->jobs.repairs.given);
+	while (h->leader->jobs.repairs.recoverers)
+		forget_recoverer(h, h->leader->jobs.repairs.recoverers);
 }
 
 void repairs_over(struct hint *h, uint64_t ino)
@@ -173,6 +190,29 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
 }
 
+/* While another replica lags too, a holder cannot give the file back clean, and the catalog keeps its flag for
+ * the new disk. Only a repair ends that, and a recall stops it. So each further holder gets twice as long. */
+static bool leaves_alone(struct hint *h, const struct catalog_inode *i)
+{
+	struct recoverer **all = &h->leader->jobs.repairs.recoverers, *r;
+
+	if (!i->recovering)
+		return false;
+	HASH_FIND(hh, *all, &i->fields.ino, sizeof(r->ino), r);
+	if (!r) {
+		if (HASH_COUNT(*all) >= GIVEN_MAX)
+			forget_recoverer(h, *all);
+		r = mem_new(sizeof(*r));
+		*r = (struct recoverer){.ino = i->fields.ino, .epoch = i->fields.epoch};
+		HASH_ADD(hh, *all, ino, sizeof(r->ino), r);
+	} else if (r->epoch != i->fields.epoch) {
+		r->epoch = i->fields.epoch;
+		r->patience = MIN(MAX(2 * r->patience, RECOVERER_MIN), RECOVERER_MAX);
+		r->until = hint_now(h) + r->patience;
+	}
+	return hint_now(h) < r->until;
+}
+
 /* True if the asker could repair the file now. */
 static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 {
@@ -195,7 +235,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (c.holder == asker || (s && !sess_lapsed(h, s))) {
 		/* The holder may not know about a new disk. It is asked for the file once, and its next grant
 		 * tells it. A deleted file would otherwise count as degraded until it is closed. */
-		if (c.refill)
+		if (c.refill && !leaves_alone(h, &c))
 			lease_ask_back_patiently(h, ino, c.holder);
 		return false;
 	}
