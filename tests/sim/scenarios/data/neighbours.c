@@ -360,8 +360,11 @@ void scenario_neighbour_compressed_refill(struct cluster *c)
 	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
 		stage_replace_disk(c, cluster_core_id(2, i));
 	before = before_compression(c);
-	for (unsigned n = 0; n < 2000 && before_compression(c) < before + 4 * MIB; n++)
+	for (unsigned n = 0; n < 2000 && before_compression(c) < before + 2 * MIB; n++) {
+		if (n % 50 == 0) /* the guest's own writes must not add up to that */
+			before = before_compression(c);
 		stage_wait(c, 10 * NSEC_MSEC);
+	}
 	load_lap(guest);
 	before = before_compression(c);
 	stage_wait(c, NSEC_SEC / 2);
