@@ -663,6 +663,7 @@ def space(cluster):
     disk.check(1)
     disk.delete("old")
     wait_for("the space to be back", lambda: free(disk.at()) >= before + 24 * MIB, 180, 0.2)
+    time.sleep(1)       # for so long an access server believes that a core server is full
     disk.write(0, 4 * MIB)
     disk.check(2)
     os.unlink(mount(cluster) + "/filler")
