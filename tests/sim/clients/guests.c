@@ -205,6 +205,19 @@ static bool some_unclean(struct catalog *catalog)
 	return false;
 }
 
+/* The history does not follow all files. One that lags may have its only copy on the disk that is to die. */
+static bool some_lag(struct cluster *c)
+{
+	struct catalog *catalog = stage_catalog(c);
+	struct catalog_inode i;
+
+	for (uint64_t ino = 0; catalog && catalog_repair_next(catalog, ino, &ino);)
+		if (catalog_inode(catalog, ino, &i) && i.fields.nlink > 0 && !i.damaged &&
+		    i.fields.state & INODE_STALE)
+			return true;
+	return !catalog;
+}
+
 static void break_some(struct guests *g)
 {
 	struct catalog *catalog = hint_catalog(stage_leader(g->c)->hint);
@@ -244,6 +257,8 @@ void guests_run(struct cluster *c, bool rot)
 	c->quiet = true;
 	if (!become_whole(&g, "before anything breaks"))
 		return;
+	for (const nsec_t until = c->w.now + WHOLE_MAX; some_lag(c) && c->w.now < until && !c->w.failed;)
+		go_on(&g, LOOK_EVERY);
 	break_some(&g);
 	if (!become_whole(&g, "after a loss"))
 		return;
