@@ -138,7 +138,7 @@ void scenario_s19_returns(struct cluster *c)
 void scenario_s19_repairer(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES);
-	struct stage_rule *frees;
+	struct stage_rule *asks = stage_drop(c, MSG_TYPE_q_repair, 0, 0), *frees;
 	struct catalog_inode i;
 
 	(void)shots_snapshot(a, 1);
@@ -147,6 +147,7 @@ void scenario_s19_repairer(struct cluster *c)
 	c->hist.file[1].gone = true;
 	stage_wait(c, 500 * NSEC_MSEC);
 	frees = stage_drop(c, MSG_TYPE_write, 0, 0);
+	asks->times = 0;
 	shots_need(c, stage_await_hit(c, frees, 3000, 10 * NSEC_MSEC), "its pages are being freed");
 	for (unsigned site = 1; site <= 3; site++)
 		keeper_kill(stage_access(c, site));

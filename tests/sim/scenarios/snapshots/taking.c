@@ -292,8 +292,10 @@ static void falls_behind(struct cluster *c, struct node *n)
 void scenario_s23(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
-	struct image *shot = shots_snapshot(a, 1);
+	struct image *shot;
 
+	stage_drop(c, MSG_TYPE_q_repair, b->n->id, 0); /* as the file's repairer it would know the level */
+	shot = shots_snapshot(a, 1);
 	falls_behind(c, b->n);
 	stage_expect(c, stage_open(b, 1) == 0, "open");
 	stage_begin_write(b, 1, 0, 20, true);
