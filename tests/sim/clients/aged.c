@@ -201,6 +201,14 @@ bool aged_lags(const struct aged *a)
 	return !catalog || !catalog_inode(catalog, a->ino, &i) || i.fields.state & INODE_STALE;
 }
 
+bool aged_held(const struct aged *a)
+{
+	struct catalog *catalog = stage_catalog(a->n->c);
+	struct catalog_inode i;
+
+	return !catalog || !catalog_inode(catalog, a->ino, &i) || i.holder == session_id(a->n->session);
+}
+
 void aged_end(struct aged *a)
 {
 	compare(a, a->ino, a->hours);

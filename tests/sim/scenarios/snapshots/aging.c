@@ -53,14 +53,20 @@ static uint64_t bytes_read(struct cluster *c, unsigned but_site)
 	return bytes;
 }
 
-/* Its guest goes on writing. Returns the rate, without the first and the last twentieth of what is stored. */
-static uint64_t rebuild(struct cluster *c, struct aged *a, unsigned site, uint64_t stored)
+/* Its guest goes on writing. Returns the rate, without the first and the last twentieth of what is stored.
+ * The leader recalls the file once for the new disk, and a rebuild that has begun then rests for a second.
+ * `steady` keeps that out of the rate: the guest waits for the recall. */
+static uint64_t rebuild(struct cluster *c, struct aged *a, unsigned site, uint64_t stored, bool steady)
 {
 	const nsec_t until = c->w.now + REBUILD_MAX;
 	const uint64_t before = bytes_read(c, site);
 	nsec_t began = 0, ended = 0;
 
 	stage_replace_disk(c, cluster_core_id(site, 0));
+	while (steady && aged_held(a)) {
+		stage_wait(c, NSEC_MSEC);
+		shots_need(c, c->w.now < until, "B13: the holder is told of the new disk");
+	}
 	while (!ended || aged_lags(a)) {
 		aged_touch(a);
 		shots_need(c, c->w.now < until, "B14: the rebuild ends");
@@ -105,7 +111,7 @@ void scenario_b14(struct cluster *c)
 	stage_wait(c, 10 * NSEC_SEC); /* for reads that nobody waits for any more */
 	expect_bounded(c, "an export", bytes_read(c, 0) - before, bytes, 120, guest);
 	before = bytes_read(c, site);
-	(void)rebuild(c, a, site, bytes + retained);
+	(void)rebuild(c, a, site, bytes + retained, false);
 	expect_bounded(c, "a rebuild", bytes_read(c, site) - before, bytes + retained, 150, guest);
 	load_end(guest, stage_access(c, 2));
 	aged_end(a);
@@ -117,8 +123,8 @@ void scenario_aged_far(struct cluster *c)
 	const uint32_t bytes = 128 * MIB;
 	const unsigned site = 1 + (unsigned)random_below(&c->w.stream[STREAM_FAULT], 2);
 	struct aged *a = begin(c, bytes);
-	const uint64_t young = rebuild(c, a, site, bytes);
-	const uint64_t aged = rebuild(c, a, site, bytes + age(c, a, 31, 10));
+	const uint64_t young = rebuild(c, a, site, bytes, true);
+	const uint64_t aged = rebuild(c, a, site, bytes + age(c, a, 31, 10), true);
 
 	world_trace(&c->w, "aging: site %u is rebuilt at %" PRIu64 " MiB/s, young at %" PRIu64, site,
 	            aged / MIB, young / MIB);
