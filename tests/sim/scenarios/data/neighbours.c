@@ -146,7 +146,8 @@ void scenario_neighbour_many(struct cluster *c)
 }
 
 /* Each site has one access server here. The copy of site 2 fills the link over which the guest's answers come,
- * and that of site 1 the one over which its writes go. */
+ * and that of site 1 the one over which its writes go. Every 8 s a window decides anew which delay it
+ * tolerates, so the rate is that of four such periods. */
 void scenario_neighbour_hosts(struct cluster *c)
 {
 	struct load *guest, *near, *far;
@@ -157,7 +158,7 @@ void scenario_neighbour_hosts(struct cluster *c)
 	far = load_start(stage_access(c, 2), &copy_kind);
 	near = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
-	expect_rate(c, carried_for(c, 2, 1, 8 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
+	expect_rate(c, carried_for(c, 2, 1, 32 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
 	expect_unharmed(c, guest, alone, "copies both ways");
 	load_end(near, stage_access(c, 3));
 	load_end(far, stage_access(c, 3));
