@@ -25,13 +25,20 @@ void shape_far_log(struct shape *s)
 {
 	shape_three_sites(s);
 	s->cores_per_site = 2;
-	s->session_timeout = 2 * s->shared_timeout;
+	s->session_timeout = 2 * NSEC_SEC;
 	s->requests_max = 0;
 	s->follow = 0;
 }
 
+static nsec_t session_left(struct node *n)
+{
+	return session_valid_until(n->session) - n->env.now(&n->env);
+}
+
 /* Core servers are written to all the time, so that each of their heartbeats shows more than the one before,
- * which the log must have before it is answered. */
+ * which the log must have before it is answered. At worst that takes two rounds, 200 ms and an entry, and the
+ * way through another hint server: with the 200 ms to the next heartbeat, 960 ms. A heartbeat that waits for
+ * its successors is answered only after a second, when the leader gives up on the log. */
 void scenario_p5_far_log(struct cluster *c)
 {
 	struct client *a;
@@ -44,8 +51,8 @@ void scenario_p5_far_log(struct cluster *c)
 		stage_expect(c, stage_write(a, 1, i % 48, 1, false) == 0, "write");
 		stage_wait(c, 5 * NSEC_MSEC);
 		for (unsigned n = 0; n < c->nodes; n++)
-			if (c->node[n].kind == SERVER_CORE && !session_valid(c->node[n].session))
-				world_fail(&c->w, "P5: core server %u loses its session though nothing fails",
+			if (c->node[n].kind == SERVER_CORE && session_left(&c->node[n]) < 700 * NSEC_MSEC)
+				world_fail(&c->w, "P5: core server %u is answered late though nothing fails",
 				           c->node[n].id);
 	}
 	stage_end(c);
