@@ -59,13 +59,18 @@ static nsec_t begin_guest(struct cluster *c, const struct load_kind *kind, struc
 	return load_lap(*guest).median;
 }
 
+static bool is_harmed(struct load_lap lap, nsec_t alone)
+{
+	return lap.commits < 20 || lap.median > alone * 3 / 2 || lap.p99 > alone * 4;
+}
+
 static void expect_unharmed(struct cluster *c, struct load *guest, nsec_t alone, const char *beside)
 {
 	struct load_lap lap = load_lap(guest);
 
 	world_trace(&c->w, "neighbours: beside %s: median %.1f ms, p99 %.1f ms; alone %.1f ms", beside,
 	            MS(lap.median), MS(lap.p99), MS(alone));
-	if (lap.commits < 20 || lap.median > alone * 3 / 2 || lap.p99 > alone * 4)
+	if (is_harmed(lap, alone))
 		world_fail(&c->w, "neighbours: beside %s %u commits take %.1f ms, p99 %.1f ms; alone %.1f ms",
 		           beside, lap.commits, MS(lap.median), MS(lap.p99), MS(alone));
 }
@@ -147,10 +152,13 @@ void scenario_neighbour_many(struct cluster *c)
 
 /* Each site has one access server here. The copy of site 2 fills the link over which the guest's answers come,
  * and that of site 1 the one over which its writes go. Every 8 s a window decides anew which delay it
- * tolerates, so the rate is that of four such periods. */
+ * tolerates, so there are four such periods. In one of them it may take the other direction's queue for
+ * foreign traffic (docs/reference/hypervisors.md). */
 void scenario_neighbour_hosts(struct cluster *c)
 {
 	struct load *guest, *near, *far;
+	uint64_t rates = 0;
+	bool harmed = false;
 	nsec_t alone;
 
 	begin(c, THIN);
@@ -158,8 +166,14 @@ void scenario_neighbour_hosts(struct cluster *c)
 	far = load_start(stage_access(c, 2), &copy_kind);
 	near = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
-	expect_rate(c, carried_for(c, 2, 1, 32 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
-	expect_unharmed(c, guest, alone, "copies both ways");
+	for (unsigned period = 0; period < 4; period++) {
+		rates += carried_for(c, 2, 1, 8 * NSEC_SEC);
+		if (harmed)
+			expect_unharmed(c, guest, alone, "copies both ways");
+		else
+			harmed = is_harmed(load_lap(guest), alone);
+	}
+	expect_rate(c, rates / 4, THIN * 2 / 3, "a link with copies both ways");
 	load_end(near, stage_access(c, 3));
 	load_end(far, stage_access(c, 3));
 	load_end(guest, stage_access(c, 3));
