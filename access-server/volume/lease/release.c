@@ -123,12 +123,23 @@ static void release_send(struct file *f)
 	mem_free((void *)m.op_release.shown.p);
 }
 
+/* A repair runs in this phase only for the flush. Its copies keep the records of their blocks, and one that
+ * replays snapshots from a slow disk takes minutes (trap B14). */
+static void end_needless_repair(struct file *f)
+{
+	if (!f->repair.run || f->blocks.unflushed)
+		return;
+	repair_stop(f);
+	file_settle(f);
+}
+
 void release_step(struct file *f)
 {
 	if (f->lease.call)
 		return; /* the catalog is being told size and times; this is called again afterwards */
 	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty) && !attr_write(f))
 		return; /* the version of its block is not known yet */
+	end_needless_repair(f);
 	file_hurry(f);
 	if (local_release_waits(f) || f->blocks.records ||
 	    (f->inode.trim_from != UINT64_MAX && !f->recovery.partial && f->inode.trim_n != TRIM_DROPPED))

@@ -416,6 +416,9 @@ static bool copy_some(struct repair *r)
 		return true;
 	}
 	copy_needed(r);
+	/* Other copies would slow down those that the handover waits for, and be ended with them. */
+	if (f->lease.phase == PHASE_SETTLE && r->n > 0 && r->failures == 0 && r->fill == 0)
+		return true;
 	place = copy_next(r);
 	all = r->rounds >= 2;
 	if (all)

@@ -180,11 +180,9 @@ void scenario_b3_repair(struct cluster *c)
 	stage_end(c);
 }
 
-/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a user waits too. */
-static void scrub(struct cluster *c, unsigned site, bool writes)
+/* The writer reaches no disk, and site 2 asks for the file to repair a bad page, until it is recalled. */
+static void ask_stuck_writer(struct cluster *c, struct client *a, struct client *b)
 {
-	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, site);
-	const session_id_t session = session_id(a->n->session);
 	struct msg report = {.type = MSG_TYPE_bad_page, .dst = cluster_access_id(2)};
 	struct node *core = stage_core(c, 2, 0);
 	struct stage_rule *recalls;
@@ -195,12 +193,36 @@ static void scrub(struct cluster *c, unsigned site, bool writes)
 	stage_begin_write(a, 1, 0, 1, true);
 	recalls = stage_delay(c, MSG_TYPE_recall, 0, a->n->id, 0);
 	report.bad_page.file = c->hist.file[1].ino;
-	core->env.send(&core->env, &report);
+	for (unsigned i = 0; i < 100 && !recalls->hits; i++) { /* the first may only open the connection */
+		core->env.send(&core->env, &report);
+		stage_wait(c, NSEC_SEC / 10);
+	}
+	stage_expect(c, recalls->hits > 0, "the file is recalled");
+}
+
+/* A user comes when the repair's request has long been refused. */
+static void scrub(struct cluster *c, unsigned site, bool writes)
+{
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, site);
+	const session_id_t session = session_id(a->n->session);
+
+	ask_stuck_writer(c, a, b);
 	stage_wait(c, 12 * NSEC_SEC);
-	stage_expect(c, recalls->hits > 10, "the file is recalled");
 	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");
 	stage_expect(c, (writes ? stage_write(b, 1, 1, 1, true) : stage_read(b, 1, 1, 1)) == 0,
 	             "B3: a user does not wait for ever");
+	stage_end(c);
+}
+
+/* A user comes while that request waits. The writer's deadline runs from then on, not from the refusal. */
+void scenario_b3_behind(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 3);
+
+	ask_stuck_writer(c, a, b);
+	stage_begin_read(b, 1, 1, 1);
+	stage_expect(c, stage_finish(b, 2 * c->shape.session_timeout + NSEC_SEC) == 0,
+	             "B3: a user waits only for the deadline and the session");
 	stage_end(c);
 }
 
@@ -212,6 +234,25 @@ void scenario_b3_scrub(struct cluster *c)
 void scenario_b3_scrub_here(struct cluster *c)
 {
 	scrub(c, 2, true);
+}
+
+/* Site 3 lags and site 2 is slow, so a recall's flush begins a copy. Then site 2 answers first. */
+void scenario_b14_recall(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 2);
+	struct stage_rule *installs = stage_drop(c, MSG_TYPE_install, a->n->id, 0);
+
+	stage_drop_writes(c, 1, 3, 3);
+	stage_expect(c, stage_open(b, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "A writes without site 3");
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_delay(c, MSG_TYPE_write_reply, cluster_core_id(2, 0), a->n->id, NSEC_SEC);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_begin_read(b, 1, 1, 1);
+	stage_wait(c, NSEC_SEC / 5);
+	installs->hits = 0;
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0 && installs->hits > 0, "the flush overtakes a copy");
+	stage_expect(c, stage_finish(b, 2 * NSEC_SEC) == 0, "B14: the reader does not wait for that copy");
+	stage_end(c);
 }
 
 /* Site 1 misses a recovery and a write, and site 2 gets a new disk that no copy reaches. Then the writer dies
