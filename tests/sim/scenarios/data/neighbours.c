@@ -11,6 +11,7 @@
 #define MIB (1u << 20)
 #define THIN (100000000u / 8)
 #define THICK (1000000000u / 8)
+#define PERIOD (8 * NSEC_SEC) /* of a window, by the clock */
 #define GUESTS 30
 #define COPIES 24
 #define MS(t) ((double)(t) / NSEC_MSEC)
@@ -64,15 +65,19 @@ static bool is_harmed(struct load_lap lap, nsec_t alone)
 	return lap.commits < 20 || lap.median > alone * 3 / 2 || lap.p99 > alone * 4;
 }
 
-static void expect_unharmed(struct cluster *c, struct load *guest, nsec_t alone, const char *beside)
+/* The bounds are `times` as wide as usual. */
+static void expect_within(struct cluster *c, struct load_lap lap, nsec_t alone, int times, const char *beside)
 {
-	struct load_lap lap = load_lap(guest);
-
 	world_trace(&c->w, "neighbours: beside %s: median %.1f ms, p99 %.1f ms; alone %.1f ms", beside,
 	            MS(lap.median), MS(lap.p99), MS(alone));
-	if (is_harmed(lap, alone))
+	if (is_harmed(lap, times * alone))
 		world_fail(&c->w, "neighbours: beside %s %u commits take %.1f ms, p99 %.1f ms; alone %.1f ms",
 		           beside, lap.commits, MS(lap.median), MS(lap.p99), MS(alone));
+}
+
+static void expect_unharmed(struct cluster *c, struct load *guest, nsec_t alone, const char *beside)
+{
+	expect_within(c, load_lap(guest), alone, 1, beside);
 }
 
 static void expect_rate(struct cluster *c, uint64_t rate, uint64_t least, const char *of)
@@ -165,13 +170,14 @@ void scenario_neighbour_hosts(struct cluster *c)
 	alone = begin_guest(c, &guest_kind, &guest);
 	far = load_start(stage_access(c, 2), &copy_kind);
 	near = load_start(stage_access(c, 1), &copy_kind);
-	stage_wait(c, NSEC_SEC);
+	stage_wait(c, PERIOD - c->w.now % PERIOD);
 	for (unsigned period = 0; period < 4; period++) {
-		rates += carried_for(c, 2, 1, 8 * NSEC_SEC);
-		if (harmed)
-			expect_unharmed(c, guest, alone, "copies both ways");
-		else
-			harmed = is_harmed(load_lap(guest), alone);
+		struct load_lap lap;
+
+		rates += carried_for(c, 2, 1, PERIOD);
+		lap = load_lap(guest);
+		expect_within(c, lap, alone, harmed ? 1 : 3, "copies both ways");
+		harmed |= is_harmed(lap, alone);
 	}
 	expect_rate(c, rates / 4, THIN * 2 / 3, "a link with copies both ways");
 	load_end(near, stage_access(c, 3));

@@ -37,8 +37,9 @@ static nsec_t session_left(struct node *n)
 
 /* Core servers are written to all the time, so that each of their heartbeats shows more than the one before,
  * which the log must have before it is answered. At worst that takes two rounds, 200 ms and an entry, and the
- * way through another hint server: with the 200 ms to the next heartbeat, 960 ms. A heartbeat that waits for
- * its successors is answered only after a second, when the leader gives up on the log. */
+ * way through another hint server: with the 200 ms to the next heartbeat, 960 ms of the 1.8 s for which a
+ * session is valid. A heartbeat that waits for its successors is answered only after a second, when the leader
+ * gives up on the log, and leaves under 500 ms. */
 void scenario_p5_far_log(struct cluster *c)
 {
 	struct client *a;
