@@ -60,7 +60,9 @@ void flush_fail(struct file *f)
 
 void flush_change_lost(struct file *f)
 {
-	if (!f->io.flushing)
+	if (f->io.flushing)
+		f->io.loss_told_at = f->v->now;
+	else
 		file_keep_error(f);
 	flush_fail(f);
 	file_put_if_unused(f);
@@ -88,7 +90,12 @@ bool fsync_try(struct file *f, struct vol_req *req)
 		return true;
 	}
 	if (f->engine.error) {
+		f->io.loss_told_at = f->v->now;
 		vol_complete(f->v, req, file_take_error(f));
+		return true;
+	}
+	if (rs(req)->older && rs(req)->since < f->io.loss_told_at) {
+		vol_complete(f->v, req, -EIO);
 		return true;
 	}
 	if (attr && f->lease.mode == LEASE_EXCLUSIVE && (f->lease.phase == PHASE_RELEASE || !attr_write(f)))

@@ -14,6 +14,7 @@ struct file_io {
 	struct scan_op *scan_ops;
 	nsec_t written_at;     /* the last time by a program here */
 	nsec_t synced_at;      /* when a flush last ended */
+	nsec_t loss_told_at;   /* when an fsync last reported a loss; those under way by then do so too */
 	uint32_t mapped_grant; /* file_lease.grant when a program last stored to a mapping */
 	bool read_awaited;     /* a lease was taken for a read that has not arrived yet */
 

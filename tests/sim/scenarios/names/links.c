@@ -64,6 +64,24 @@ void scenario_p4_moved_waits(struct cluster *c)
 	stage_end(c);
 }
 
+void scenario_p1_moved_twice(struct cluster *c)
+{
+	struct client *a = begin(c), *also = stage_client(c, 1), *b = stage_client(c, 2);
+
+	stage_cut_hints(c, a->n->id, true);
+	stage_wait(c, c->shape.session_timeout);
+	stage_begin_sync_names(a);
+	stage_begin_sync_names(also);
+	stage_expect(c, stage_lookup(b, 1) == 0, "the rename is lost");
+	stage_lift(c);
+	stage_cut_hints(c, a->n->id, false);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == -EIO && stage_finish(also, STAGE_OP_MAX) == -EIO,
+	             "P1: both report it");
+	stage_begin_sync_names(a);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "a later one does not");
+	stage_end(c);
+}
+
 /* A program writes a new file and renames it over the old one, without an fsync. The data does not reach core
  * servers before the site dies, though the catalog hears everything. */
 void scenario_p4_replaced(struct cluster *c)
