@@ -118,6 +118,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_BEHIND_REPAIR), BY_SCENARIO("b3-behind")},
         {"repair-hides", "B3: or for ever, on the repairer's own host",
          BUGS(HINT_BUG_REPAIR_HIDES), BY_SCENARIO("b3-scrub-here")},
+        {"flushed-stuck", "B3: a handover waits for a dead replica, since another has a bad page",
+         BUGS(VOLUME_BUG_FLUSHED_STUCK), BY_SCENARIO("b3-flushed")},
         {"scrubs-together", "the first scrubs after an upgrade begin at once",
          BUGS(REPLICA_BUG_SCRUBS_TOGETHER), BY_SCENARIO("scrub-upgrade")},
         {"scrub-waits-anew", "a machine that reboots often never scrubs",

@@ -281,6 +281,9 @@ void record_owed(struct record *r); /* a program has been told of something that
 void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */
+/* A block whose oldest record was flushed, and waits for a replica that cannot be marked as stale: another one
+ * has become stale since. NULL: there is none. */
+struct block *writer_stuck_block(struct file *f);
 uint64_t block_cost(uint32_t off, uint32_t len);
 
 /* --- sums.c: data that has changed in memory --- */

@@ -454,6 +454,19 @@ static bool quorum_has(struct block *b, const struct record *r, uint8_t stale)
 	return slots_contain(slots, file_counted(b->f));
 }
 
+struct block *writer_stuck_block(struct file *f)
+{
+	if (stale_empty(&f->blocks.stale) && !f->blocks.unsynced_n)
+		return NULL;
+	for (const struct record *r = f->blocks.kept; r; r = r->knext) {
+		const uint8_t stale = r->flushed && r == r->b->records ? block_stale(f, r->b) : 0;
+
+		if (stale & file_slots(f) && !quorum_has(r->b, r, stale) && !all_have(r->b, r, stale))
+			return r->b;
+	}
+	return NULL;
+}
+
 /* Somebody else wants the file. A replica with which the writer has kept pace gets the time for its backlog, as
  * long as it answers. */
 static nsec_t settle_until(const struct file *f, const struct peer *peer)

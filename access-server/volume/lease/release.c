@@ -123,11 +123,11 @@ static void release_send(struct file *f)
 	mem_free((void *)m.op_release.shown.p);
 }
 
-/* A repair runs in this phase only for the flush. Its copies keep the records of their blocks, and one that
- * replays snapshots from a slow disk takes minutes (trap B14). */
+/* A repair runs in this phase only for records that lack a quorum. Its copies keep the records of their blocks,
+ * and one that replays snapshots from a slow disk takes minutes (trap B14). */
 static void end_needless_repair(struct file *f)
 {
-	if (!f->repair.run || f->blocks.unflushed)
+	if (!f->repair.run || f->blocks.unflushed || writer_stuck_block(f))
 		return;
 	repair_stop(f);
 	file_settle(f);

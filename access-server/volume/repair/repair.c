@@ -367,7 +367,10 @@ static void copy_needed(struct repair *r)
 	struct file *f = r->f;
 	uint64_t bytes = file_block_bytes(f);
 	const struct record *w = f->blocks.unflushed;
+	const struct block *stuck = f->lease.phase == PHASE_SETTLE ? writer_stuck_block(f) : NULL;
 
+	if (stuck)
+		copy_first(r, stuck->no);
 	for (unsigned looked = 0; w && file_has_place(r) && looked < LOOKS_MAX; looked++, w = w->unext)
 		copy_first(r, w->b->no);
 	for (struct vol_req *req = f->v->blocks.unpromised; req && file_has_place(r); req = rs(req)->next) {
@@ -416,7 +419,7 @@ static bool copy_some(struct repair *r)
 		return true;
 	}
 	copy_needed(r);
-	/* Other copies would slow down those that the handover waits for, and be ended with them. */
+	/* Other copies would only slow these down, and the handover ends them anyway. */
 	if (f->lease.phase == PHASE_SETTLE && r->n > 0 && r->failures == 0 && r->fill == 0)
 		return true;
 	place = copy_next(r);
@@ -758,7 +761,7 @@ static bool may_run(struct file *f)
 	if (f->lease.mode != LEASE_EXCLUSIVE || !f->blocks.map)
 		return false;
 	if (f->lease.phase == PHASE_SETTLE)
-		return flush_needs_repair(f);
+		return flush_needs_repair(f) || writer_stuck_block(f);
 	if (f->lease.phase == PHASE_INVAL)
 		return f->recovery.partial; /* the kernel may wait for a page in a block that waits */
 	return f->lease.phase == PHASE_IDLE && (!f->lease.recalled || in_turn(f) || space_waits(f));

@@ -180,8 +180,9 @@ void scenario_b3_repair(struct cluster *c)
 	stage_end(c);
 }
 
-/* The writer reaches no disk, and site 2 asks for the file to repair a bad page, until it is recalled. */
-static void ask_stuck_writer(struct cluster *c, struct client *a, struct client *b)
+/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Returns the rule that
+ * counts the recalls, after the first one. */
+static struct stage_rule *ask_stuck_writer(struct cluster *c, struct client *a, struct client *b)
 {
 	struct msg report = {.type = MSG_TYPE_bad_page, .dst = cluster_access_id(2)};
 	struct node *core = stage_core(c, 2, 0);
@@ -198,6 +199,7 @@ static void ask_stuck_writer(struct cluster *c, struct client *a, struct client 
 		stage_wait(c, NSEC_SEC / 10);
 	}
 	stage_expect(c, recalls->hits > 0, "the file is recalled");
+	return recalls;
 }
 
 /* A user comes when the repair's request has long been refused. */
@@ -205,9 +207,10 @@ static void scrub(struct cluster *c, unsigned site, bool writes)
 {
 	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, site);
 	const session_id_t session = session_id(a->n->session);
+	const struct stage_rule *recalls = ask_stuck_writer(c, a, b);
 
-	ask_stuck_writer(c, a, b);
 	stage_wait(c, 12 * NSEC_SEC);
+	stage_expect(c, recalls->hits > 10, "the recall goes on");
 	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");
 	stage_expect(c, (writes ? stage_write(b, 1, 1, 1, true) : stage_read(b, 1, 1, 1)) == 0,
 	             "B3: a user does not wait for ever");
@@ -219,7 +222,7 @@ void scenario_b3_behind(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 3);
 
-	ask_stuck_writer(c, a, b);
+	(void)ask_stuck_writer(c, a, b);
 	stage_begin_read(b, 1, 1, 1);
 	stage_expect(c, stage_finish(b, 2 * c->shape.session_timeout + NSEC_SEC) == 0,
 	             "B3: a user waits only for the deadline and the session");
@@ -252,6 +255,29 @@ void scenario_b14_recall(struct cluster *c)
 	installs->hits = 0;
 	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0 && installs->hits > 0, "the flush overtakes a copy");
 	stage_expect(c, stage_finish(b, 2 * NSEC_SEC) == 0, "B14: the reader does not wait for that copy");
+	stage_end(c);
+}
+
+/* Sites 1 and 2 have a write, and site 3 has just fallen silent. Then site 2 finds a bad page in that block,
+ * and the file is recalled before that is repaired. */
+void scenario_b3_flushed(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 2);
+	struct stage_rule *installs = stage_drop(c, MSG_TYPE_install, a->n->id, 0);
+	struct msg report = {.type = MSG_TYPE_bad_page, .dst = a->n->id};
+	struct node *core = stage_core(c, 2, 0);
+
+	stage_expect(c, stage_open(b, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "A holds the file");
+	stage_wait(c, NSEC_SEC / 10);
+	stage_drop_writes(c, 1, 3, 3);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "A writes without site 3");
+	report.bad_page.file = c->hist.file[1].ino;
+	core->env.send(&core->env, &report);
+	stage_wait(c, NSEC_SEC / 50);
+	stage_begin_read(b, 1, 1, 1);
+	stage_wait(c, NSEC_SEC / 5);
+	installs->times = 0;
+	stage_expect(c, stage_finish(b, NSEC_SEC) == 0, "B3: the writer repairs, and gives the file back");
 	stage_end(c);
 }
 
