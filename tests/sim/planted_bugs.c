@@ -788,6 +788,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_SNAPSHOT_INSISTS), BY_SCENARIO("s12")},
         {"pins-fence", "S12: deleting a snapshot ends the session of a writer that waits for a new disk",
          BUGS(HINT_BUG_PINS_FENCE), BY_SCENARIO("s12-new-disk")},
+        {"blank-unnoted", "S12: a file with a new disk stays unclean after its recovery, and gets no snapshot",
+         BUGS(VOLUME_BUG_BLANK_UNNOTED), BY_SCENARIO("s12-recovered")},
         {"takes-held", "S13: only the first file is recalled",
          BUGS(CATALOG_BUG_TAKES_HELD), BY_SCENARIO("s13")},
         {"loss-unmarked", "S14: an accepted loss marks no snapshot",

@@ -261,6 +261,10 @@ struct recovery *recovery_adopt(struct file *f)
 	f->recovery.log_waits = (uint8_t)rec_log_waits(r);
 	f->recovery.partial = f->recovery.refused_n > 0 || f->recovery.log_waits || rec_some_wait(r, true);
 	lag_set_unclean(f, f->recovery.partial);
+	/* As a proof would. Otherwise one block that lags elsewhere makes the release unclean (trap A8). */
+	for (unsigned k = 0; k < r->servers && !f->recovery.partial; k++)
+		if (r->server[k].state == REC_BLANK && !r->server[k].complete)
+			lag_note_lost_disk(f);
 	inode_recovered(f, &r->attr);
 	clone_lower(f, r->attr.size);
 	return r;

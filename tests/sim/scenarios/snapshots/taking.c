@@ -87,6 +87,38 @@ void scenario_s12_new_disk(struct cluster *c)
 	stage_end(c);
 }
 
+void shape_s12_recovered(struct shape *s)
+{
+	shape_shots(s);
+	s->cores_per_site = 2;
+}
+
+/* Site 3 lags in the first block, and the core server of site 2 that does not have this block is new. */
+void scenario_s12_recovered(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
+	struct store_block at;
+	struct image *shot;
+	unsigned other;
+
+	for (unsigned k = 0; k < 2; k++) {
+		stage_drop(c, MSG_TYPE_write, a->n->id, cluster_core_id(3, k));
+		stage_drop(c, MSG_TYPE_install, a->n->id, cluster_core_id(3, k));
+	}
+	shots_write(a, 1, 0, 1);
+	stage_wait(c, 2 * NSEC_SEC);
+	other = store_get_block(stage_core(c, 2, 0)->store, c->hist.file[1].ino, 0, &at);
+	stage_crash(c, a->n->id, true);
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	stage_replace_disk(c, cluster_core_id(2, other));
+	stage_wait(c, 5 * NSEC_SEC); /* until it has a session */
+	shots_read_file(b, 1);
+	shot = shots_snapshot(b, 1);
+	stage_lift(c);
+	shots_read(b, shot);
+	stage_end(c);
+}
+
 void shape_s12_full(struct shape *s)
 {
 	shape_shots(s);
