@@ -576,6 +576,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
+        {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",
+         BUGS(VOLUME_BUG_CUT_MOVE_STAYS), BY_SCENARIO("a4-drain-cut")},
         {"no-overwrite", "J4: at the quota every write is refused",
          BUGS(VOLUME_BUG_NO_OVERWRITE), BY_SCENARIO("j4")},
         {"old-ids-unseen", "J5: a project counts as moved while a host has ids of the old list",

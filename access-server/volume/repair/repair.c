@@ -786,6 +786,12 @@ static bool move_overtakes(const struct repair *r)
 	return f->repair.fill || r->failures >= MOVE_FAILURES || f->v->now > r->success_at + MOVE_AFTER;
 }
 
+/* True if the holder before the recovery may have copied blocks for a newer map. */
+static bool move_was_cut(const struct file *f)
+{
+	return f->lease.recovery_untold && f->v->rpc.newest->version > f->blocks.map->version;
+}
+
 /* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still
  * held in the same epoch (collect_moved.c). So it is given back once nobody uses it. */
 static void end_repair(struct file *f)
@@ -795,7 +801,7 @@ static void end_repair(struct file *f)
 		file_report(f, OUTCOME_DOWNGRADE);
 		return;
 	}
-	if (!f->repair.repaired_at && (f->lease.stale_reported || f->repair.found_lagging))
+	if (!f->repair.repaired_at && (f->lease.stale_reported || f->repair.found_lagging || move_was_cut(f)))
 		f->repair.repaired_at = f->v->now;
 	file_report(f, OUTCOME_IN_SYNC);
 	if (f->repair.repaired_at)

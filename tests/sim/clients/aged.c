@@ -150,6 +150,11 @@ uint32_t aged_hour(struct aged *a, unsigned permille)
 	return pages;
 }
 
+void aged_reopen(struct aged *a)
+{
+	a->handle = run(a, (struct vol_req){.op = VOL_OPEN, .ino = a->ino})->out_handle;
+}
+
 void aged_touch(struct aged *a)
 {
 	write_pages(a, 0, 1);

@@ -14,6 +14,7 @@ struct aged *aged_new(struct node *n, uint32_t bytes);
 uint32_t aged_hour(struct aged *a, unsigned permille);
 /* Reads and compares the snapshot with which that hour began, as an export does. The first hour is 1. */
 void aged_export(struct aged *a, unsigned hour);
+void aged_reopen(struct aged *a); /* its handle does not outlive a restart of the access server */
 void aged_touch(struct aged *a); /* writes a page again as it is, and syncs */
 bool aged_held(const struct aged *a); /* by its guest's server, as the catalog has it */
 bool aged_lags(const struct aged *a); /* the catalog says that a replica does */

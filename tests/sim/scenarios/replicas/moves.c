@@ -3,6 +3,7 @@
 #include "access-server/volume/volume.h"
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/aged.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/scenarios/scenarios.h"
 
@@ -252,6 +253,47 @@ void shape_drained(struct shape *s)
 	shape_three_sites(s);
 	s->cores_per_site = 2;
 	s->moves = true; /* the end waits for it, too */
+}
+
+static unsigned blocks_on(const struct node *core, uint64_t ino)
+{
+	struct store_block at;
+	unsigned n = 0;
+
+	for (uint64_t no = 0; store_next_block(core->store, ino, no, &no, &at) && no < BLOCK_LOG; no++)
+		n++;
+	return n;
+}
+
+/* The holder restarts when it has copied a block for a drain, and the drain is called off. Only a file of many
+ * blocks is copied before its move. */
+void scenario_a4_drain_cut(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+	struct aged *image = aged_new(a->n, 8u << 20);
+	const struct node *other = stage_core(c, 2, 0);
+	uint64_t ino;
+	unsigned before;
+
+	stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "aged-0") == 0, "the image is there");
+	ino = a->req.attr.ino;
+	stage_wait(c, NSEC_SEC);
+	before = blocks_on(other, ino);
+	stage_drain(c, cluster_core_id(2, 1));
+	for (unsigned n = 0; n < 30000 && blocks_on(other, ino) == before; n++)
+		stage_wait(c, NSEC_MSEC);
+	stage_expect(c, blocks_on(other, ino) > before, "a block is copied");
+	keeper_kill(a->n);
+	stage_expect(c, hint_drain(stage_need_leader(c)->hint, cluster_core_id(2, 1), DRAIN_UNDO) == STATUS_OK,
+	             "the drain is called off");
+	node_after(stage_need_leader(c));
+	stage_wait(c, 50 * NSEC_SEC);
+	stage_expect(c, blocks_on(other, ino) == before, "P8: the copies go");
+	aged_reopen(image);
+	aged_end(image);
+	stage_expect(c, hint_rebalance(stage_need_leader(c)->hint, true) == STATUS_OK, "other files move back");
+	node_after(stage_need_leader(c));
+	stage_end(c);
 }
 
 /* Drains it while the file is written; then it is gone, and so is site 3. */
