@@ -4,7 +4,7 @@
  * depends on the file's quorums: with three sites it is one bit at most, and stale_set() refuses a second one.
  *
  * From LEVEL_ONE_COPY on a file with three sites may have two bits in a block, if a disk was lost while another
- * replica was out of sync. No recovery could do without the third replica, which has everything.
+ * replica was out of sync. The third replica has everything, and is needed until the file is repaired.
  *
  * With fewer sites the slot of a server differs from block to block. So from LEVEL_QUORUMS on the map of such a
  * file also names servers that are out of sync as a whole. They are encoded first, as runs with mask 0x80. */

@@ -119,7 +119,8 @@ static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 	return stale_add(&f->blocks.stale, first, last, i, allowed);
 }
 
-/* Beside a lost disk, the replica that is left may be the only one: no recovery would find more (trap A8). */
+/* Beside a lost disk, the replica that is left may be the only one (trap A8). The mark covers the disk's whole
+ * site, so until the repair it also hides good copies on that site's other servers. */
 static bool mark_unsynced(struct file *f, uint64_t first, uint64_t last, unsigned i)
 {
 	if (mark(f, first, last, i) == 0)

@@ -786,10 +786,10 @@ static bool move_overtakes(const struct repair *r)
 	return f->repair.fill || r->failures >= MOVE_FAILURES || f->v->now > r->success_at + MOVE_AFTER;
 }
 
-/* True if the holder before the recovery may have copied blocks for a newer map. */
+/* True if there is a newer map, for which the holder before the recovery may have copied blocks. */
 static bool move_was_cut(const struct file *f)
 {
-	return f->lease.recovery_untold && f->v->rpc.newest->version > f->blocks.map->version;
+	return f->lease.recovery_untold && f->v->rpc.newest_wanted > f->blocks.map->version;
 }
 
 /* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still

@@ -171,6 +171,7 @@ void scenario_neighbour_hosts(struct cluster *c)
 	far = load_start(stage_access(c, 2), &copy_kind);
 	near = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, PERIOD - c->w.now % PERIOD);
+	expect_within(c, load_lap(guest), alone, 3, "copies that begin");
 	for (unsigned period = 0; period < 4; period++) {
 		struct load_lap lap;
 

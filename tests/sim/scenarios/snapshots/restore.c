@@ -281,21 +281,23 @@ void shape_s11_readers(struct shape *s)
 	s->cores_per_site = 2;
 }
 
-/* The origin's first block is stale in site 3, and the server of site 2 that lacks this block has a new disk.
- * Readers of its snapshot wait in every site, and the leader recalls it for them from whoever repairs it. */
+/* The origin's first block is stale in site 3, and the server of site 2 that lacks this block has a new disk,
+ * or answers too late for a recovery. Readers of its snapshot wait in every site, and the leader recalls it for
+ * them from whoever repairs it. */
 void scenario_s11_readers(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *reader[3];
 	struct image *shot = read_snapshot(a, 1);
 	const server_id_t behind = stage_replica(c, 1, 0, 3);
-	const bool first = stage_replica(c, 1, 0, 2) == cluster_core_id(2, 0);
+	const bool first = stage_replica(c, 1, 0, 2) == cluster_core_id(2, 0), slow = c->shape.seed % 2;
 	struct restorer *r = copy_now(c);
 
 	stage_drop(c, MSG_TYPE_write, 0, behind);
 	stage_drop(c, MSG_TYPE_install, 0, behind);
 	shots_write(a, 1, 0, 1);
 	restorer_lose_all(r);
-	stage_replace_disk(c, cluster_core_id(2, first));
+	if (!slow)
+		stage_replace_disk(c, cluster_core_id(2, first));
 	stage_wait(c, NSEC_SEC);
 	stage_lift(c);
 	stage_drop(c, MSG_TYPE_seal, 0, 0);
@@ -308,6 +310,8 @@ void scenario_s11_readers(struct cluster *c)
 		}
 		stage_wait(c, 2 * NSEC_SEC);
 		stage_lift(c);
+		if (slow)
+			stage_delay(c, MSG_TYPE_seal_reply, cluster_core_id(2, first), 0, NSEC_SEC);
 		for (unsigned i = 0; i < ARRAY_LEN(reader); i++)
 			if (stage_finish(reader[i], 3 * STAGE_OP_MAX) != 0)
 				world_fail(&c->w, "P8: site %u cannot read a restored snapshot", i + 1);
