@@ -94,6 +94,7 @@ static void release_send(struct file *f)
 	uint8_t *bytes;
 
 	releases_leave(f);
+	fill_confirm(f);
 	if (!prepare(f)) {
 		release_step(f);
 		return;

@@ -596,12 +596,20 @@ static bool lacks(const struct file *f, const struct target *t, struct stale_map
 	return told;
 }
 
+/* The release marks the whole site of a server that is out of sync, also if only that server leaves. So this is
+ * decided before. */
+void fill_confirm(struct file *f)
+{
+	if (fill_ready(f) && move_others_lag(f))
+		fill_stop(f);
+}
+
 /* f->blocks.stale itself does not change: if the session ends before the answer, the file stays where it is. */
 bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_map *stale)
 {
 	const struct fill *fill = f->repair.fill;
 
-	if (!fill_ready(f) || f->blocks.unclean || move_others_lag(f))
+	if (!fill_ready(f) || f->blocks.unclean)
 		return false;
 	/* A new place begins without the gaps that replicas had at the old one. */
 	if (fill->plan.fitted)
