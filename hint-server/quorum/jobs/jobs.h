@@ -243,6 +243,8 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
  * ended, ask again soon. */
 int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg *op);
 void takeovers_asked(struct hint *h, const struct msg_q_durability *q); /* may propose a timed takeover */
+/* True if a recovery has met a bad page in a log that has no home, as after a restore. */
+bool takeovers_cannot_help(struct hint *h, const struct catalog_log *log);
 void takeovers_tick(struct hint *h, nsec_t now); /* needs no timer: heartbeats bring it */
 void takeovers_drop(struct hint *h);
 
@@ -266,3 +268,4 @@ void placement_give_up(struct hint *h);                      /* hands over soon,
 nsec_t placement_tick(struct hint *h, nsec_t now);
 nsec_t retire_tick(struct hint *h, nsec_t now);              /* on a leader that was told to stop */
 void verdict_tick(struct hint *h, nsec_t now);               /* needs no timer: it follows link_checks_tick() */
+bool verdict_ends_soon(struct hint *h);                      /* there is one, and the link is good again */

@@ -99,7 +99,7 @@ nsec_t placement_tick(struct hint *h, nsec_t now)
 	if (!site || site == hint_voter_site(h, voters_self(h)) ||
 	    now - f->since + WINDOW < h->config.follow ||
 	    !hint_list_arrived(voter_members(h->voter)) ||
-	    copies_needed(h)) /* another leader would begin them anew */
+	    copies_needed(h) || verdict_ends_soon(h)) /* another leader would begin these anew */
 		return NSEC_NEVER; /* until there are requests */
 	f->since = now; /* if nobody there can lead, it is not tried again at once */
 	f->to = site;

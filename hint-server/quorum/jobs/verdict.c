@@ -54,6 +54,13 @@ static bool link_is_good(struct hint *h, const uint16_t two[2])
 	return !is_unreached(h, two);
 }
 
+bool verdict_ends_soon(struct hint *h)
+{
+	uint16_t two[2];
+
+	return catalog_policy(h->catalog).verdict && catalog_two_sites(h->catalog, two) && link_is_good(h, two);
+}
+
 void verdict_tick(struct hint *h, nsec_t now)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
