@@ -69,6 +69,7 @@ enum hint_bug {
 	HINT_BUG_OUTAGE_COUNTS,       /* P14: its time runs while no majority serves */
 	HINT_BUG_OUTVOTED_SERVES,     /* P14: ... or does not while the home has lost the verdict */
 	HINT_BUG_SNAPSHOT_INSISTS,    /* S12: a snapshot recalls a holder that is silent, or cannot flush */
+	HINT_BUG_HOMELESS_STUCK,      /* L11: no command gives up a restored log that has a bad page */
 	HINT_BUG_DOUBT_IMPATIENT,     /* S11: a doubted origin is recalled before its holder can repair it */
 	HINT_BUG_FENCE_UNASKED,       /* a rollback does not ask who has the file open */
 	HINT_BUG_DELETED_UNFILLED,    /* A8: the holder of a deleted file is not told of a new disk */

@@ -165,6 +165,13 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 	return found;
 }
 
+bool takeovers_cannot_help(struct hint *h, const struct catalog_log *log)
+{
+	const struct stuck_log *stuck = stuck_find(&h->leader->jobs.takeovers, log->ino);
+
+	return !log->home && stuck && stuck->epoch == log->epoch && stuck->state == LOG_BAD_PAGE;
+}
+
 /* --- the entry --- */
 
 int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg *op)
@@ -215,11 +222,11 @@ void takeovers_asked(struct hint *h, const struct msg_q_durability *q)
 	struct catalog_log log;
 	struct msg op;
 
-	if (q->waits == LOG_WAITS_NOT || !catalog_log(h->catalog, q->ino, &log) || !log.home)
+	if (q->waits == LOG_WAITS_NOT || !catalog_log(h->catalog, q->ino, &log))
 		return;
 	if (q->waits == LOG_WAITS_BLANK || q->waits == LOG_WAITS_BAD_PAGE)
 		note_stuck(h, &log, q->waits == LOG_WAITS_BLANK ? LOG_HOME_BLANK : LOG_BAD_PAGE);
-	if (!q->writer)
+	if (!q->writer || !log.home)
 		return;
 	if (!catalog_group(h->catalog, log.group, &g) || !g.takeover_s)
 		return;

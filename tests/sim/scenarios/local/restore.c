@@ -34,6 +34,20 @@ void scenario_l11_restore(struct cluster *c)
 	restorer_end(r);
 }
 
+void scenario_l11_rotten(struct cluster *c)
+{
+	struct restorer *r = lose_catalog(c);
+
+	rot_logs(c);
+	must(c, restorer_restore(r), "the catalog is restored");
+	waits(c, 2);
+	for (unsigned tries = 0; tries < 10 && !vm_await(2 * NSEC_SEC); tries++)
+		give_up_rotten_logs(c);
+	must(c, vm_state() == VM_RUNS && vm_counts().dropped > 0, "P8: the guest starts without that commit");
+	vm_halt();
+	restorer_end(r);
+}
+
 void scenario_l11_absent(struct cluster *c)
 {
 	struct restorer *r = lose_catalog(c);

@@ -4,6 +4,7 @@
 #include "hint-server/catalog/durability.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/world/sim_disk.h"
 
 #define WAITS_FOR (8 * NSEC_SEC)
 #define ORDER_EVERY (300 * NSEC_MSEC)
@@ -178,6 +179,20 @@ void starts_by_takeover(struct cluster *c, unsigned site)
 	must(c, vm_counts().dropped > dropped, "the takeover drops a commit");
 }
 
+static bool is_log(void *ctx UNUSED, const uint8_t *page)
+{
+	return memcmp(page, "dilg", 4) == 0; /* intent_log.c */
+}
+
+void rot_logs(struct cluster *c)
+{
+	struct node *home = stage_core(c, 1, 0);
+
+	stage_wait(c, 40 * NSEC_SEC); /* until a checkpoint has them in the data file */
+	home->rotted = true;
+	must(c, sim_disk_rot_if(home->disk, "data", is_log, NULL) > 0, "the log rots");
+}
+
 /* --- the end --- */
 
 static bool place(struct cluster *c, uint32_t file, uint64_t block, server_id_t id[REPLICAS])
@@ -245,6 +260,27 @@ static bool has_no_logs(struct cluster *c)
 	return !home_has_logs(c);
 }
 
+void give_up_rotten_logs(struct cluster *c)
+{
+	struct node *leader = stage_leader(c);
+	struct catalog_log log;
+	const char *refused = NULL;
+	bool rotted = false;
+
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		rotted |= n->rotted;
+	for (uint32_t file = 0; leader && rotted && file < VM_FILES; file++) {
+		if (!catalog_log(hint_catalog(leader->hint), vm_ino(file), &log) || log.home)
+			continue;
+		json_decref(hint_recover_json(leader->hint, vm_ino(file), true, &refused));
+		node_after(leader);
+		if (refused)
+			continue;
+		world_trace(&c->w, "the operator accepts the loss of file %u's log", file);
+		vm_restored(true);
+	}
+}
+
 /* Its handles may be lost with a session that ended before all was well. */
 static void start_at_last(struct cluster *c, bool disk_lost)
 {
@@ -254,8 +290,8 @@ static void start_at_last(struct cluster *c, bool disk_lost)
 		vm_boot(1 + (unsigned)((c->shape.seed + tries) % c->shape.sites));
 		while (!vm_await(2 * NSEC_SEC) && vm_state() == VM_STARTS) {
 			must(c, c->w.now < until, "P14: the guest starts when all is well again");
-			if (disk_lost)
-				(void)takeover_order(c, vm_group());
+			if (disk_lost && !takeover_order(c, vm_group()))
+				give_up_rotten_logs(c);
 		}
 		for (uint32_t file = 0; file < VM_FILES && vm_state() == VM_RUNS; file++)
 			must(c, vm_do((struct vm_op){VM_COMMIT, file, 0, 1}) != -ETIMEDOUT, "a commit ends");

@@ -397,23 +397,13 @@ void scenario_l6_replayed_read(struct cluster *c)
 
 /* --- L7 --- */
 
-static bool is_log(void *ctx UNUSED, const uint8_t *page)
-{
-	return memcmp(page, "dilg", 4) == 0; /* intent_log.c */
-}
-
 void scenario_l7(struct cluster *c)
 {
-	struct node *home;
-
 	home_start(c, LAG, 0);
-	home = stage_core(c, 1, 0);
 	withhold((struct withheld){.file = 0, .parts = DATA, .sites = ANYWHERE});
 	commit_at_home(c);
 	stage_crash(c, HOST, true);
-	stage_wait(c, 40 * NSEC_SEC); /* until a checkpoint has it in the data file */
-	home->rotted = true;
-	must(c, sim_disk_rot_if(home->disk, "data", is_log, NULL) > 0, "the log rots");
+	rot_logs(c);
 	starts_by_takeover(c, 2);
 	home_end(c, true);
 }
