@@ -52,7 +52,8 @@ struct row_volume {
 	uint64_t replaying; /* the file whose entry is being applied at this instant; 0: none */
 };
 
-/* A file that is held, from the grant until its release is answered, or that is being reclaimed. */
+/* A file that is held, from the grant until its release is answered, or that is being reclaimed, or that has
+ * ROW_BEHIND_LOSS. */
 struct row_file {
 	uint64_t ino;
 	uint64_t epoch;      /* 0: it is not held */

@@ -640,6 +640,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_NOTES_UNREAD), BY_SCENARIO("a19-young")},
         {"unwritten-back", "A19: a clone that was written and deleted comes back as it was made",
          BUGS(CATALOG_BUG_UNWRITTEN_BACK), BY_SCENARIO("s17-collected")},
+        {"warning-unkept", "L6: after a restart a disk without a lease outlives its group's loss",
+         BUGS(VOLUME_BUG_WARNING_UNKEPT), BY_SCENARIO("l6-unheld")},
         {"homeless-stuck", "L11: no command gives up a restored log that has a bad page",
          BUGS(HINT_BUG_HOMELESS_STUCK), BY_SCENARIO("l11-rotten")},
         {"doubt-impatient", "S11: readers of a restored snapshot keep its origin from being repaired",

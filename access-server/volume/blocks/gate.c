@@ -254,16 +254,22 @@ static void warn_writers(const struct file *lost, uint64_t group)
 		}
 }
 
-/* An exclusive lease has told the file's group, and no write comes before that. */
+/* An exclusive lease has told the file's group, and no write comes before that. A file of another group is let
+ * off as soon as that is known, since a successor could not tell the groups apart. */
 bool gate_fails_writers(struct file *f)
 {
 	struct file_gate *l = &f->blocks.log;
 	const bool warned = l->lost_group && has_writer(f);
 	const bool fails = warned && l->group && (l->lost_group == l->group || l->lost_group == ANY_GROUP);
 
-	if (warned && (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))
+	if (!l->lost_group)
+		return false;
+	if (warned && (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM) &&
+	    (fails || !group_known(f)))
 		return false;
 	l->lost_group = 0;
+	if (!fails)
+		file_keep_loss(f);
 	return fails;
 }
 

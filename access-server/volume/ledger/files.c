@@ -65,7 +65,7 @@ void file_keep(struct file *f)
 
 	if (!ledger)
 		return;
-	if (!is_held(f) && l->phase != PHASE_RECLAIM) {
+	if (!is_held(f) && l->phase != PHASE_RECLAIM && !f->blocks.log.lost_group) {
 		ledger_drop(ledger, f->ledger.row);
 		f->ledger.row = NULL;
 		return;
@@ -77,6 +77,7 @@ void file_keep(struct file *f)
 		row.map = f->inode.catalog.map;
 		row.use = (uint16_t)l->announced;
 		fill_sizes(f, &row);
+		row.times_set |= f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u;
 	}
 	if (l->mode == LEASE_EXCLUSIVE) {
 		row.releasing =
@@ -108,10 +109,14 @@ void file_keep_sizes(struct file *f)
 /* The row of the file that has lost its log records may go before this one knows its group. */
 void file_keep_loss(struct file *f)
 {
+	const uint64_t behind = f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u;
 	struct row_file *row = f->ledger.row;
 
-	if (row)
-		ledger_store(f->v->config.ledger, &row->times_set, row->times_set | ROW_BEHIND_LOSS);
+	if (row && row->epoch)
+		ledger_store(f->v->config.ledger, &row->times_set,
+		             (row->times_set & ~(uint64_t)ROW_BEHIND_LOSS) | behind);
+	else
+		file_keep(f);
 }
 
 void file_sizes_lost(struct file *f)
@@ -131,13 +136,13 @@ void file_sizes_lost(struct file *f)
 void file_inherit(struct file *f, struct row_file *row)
 {
 	f->ledger.row = row;
+	if (row->times_set & ROW_BEHIND_LOSS)
+		gate_inherit_loss(f);
 	if (!row->epoch)
 		return;
 	f->ledger.inherited = true;
 	if (row->times_set & ROW_LOGGED)
 		gate_inherit(f);
-	if (row->times_set & ROW_BEHIND_LOSS)
-		gate_inherit_loss(f);
 	DL_APPEND2(f->v->ledger.unwanted, f, ledger.prev, ledger.next);
 	f->v->ledger.inherited_n++;
 }

@@ -61,7 +61,7 @@ bool entries_press(const struct volume *v);
 void ledger_room_init(struct volume *v);
 void file_keep(struct file *f);       /* its lease has changed */
 void file_keep_sizes(struct file *f); /* size or times have */
-void file_keep_loss(struct file *f);  /* a group has dropped log records, and it may be of that */
+void file_keep_loss(struct file *f);  /* whether it may be of a group that has dropped log records */
 void file_inherit(struct file *f, struct row_file *row);
 void file_want(struct file *f);       /* nothing happens unless it is inherited */
 void file_inherited_no_more(struct file *f);

@@ -255,6 +255,8 @@ void local_step(struct file *f)
 {
 	struct file_local *l = &f->local;
 
+	if (f->blocks.log.lost_group)
+		local_ask_group(f);
 	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.unserved || f->lease.phase == PHASE_RELEASE)
 		return;
 	if (f->blocks.log.held)

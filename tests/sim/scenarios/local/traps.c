@@ -340,6 +340,27 @@ void scenario_l6_heir(struct cluster *c)
 	home_end(c, false);
 }
 
+/* Disk 2 is open, but this guest has not written it. */
+void scenario_l6_unheld(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	starts(c, 2);
+	writes(c, 2, 1, 1);
+	starts(c, 1);
+	home_warm(c, 0);
+	commit_at_home(c);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	keeper_kill(stage_access(c, 1));
+	withhold_nothing();
+	take_over(c);
+	(void)vm_do((struct vm_op){VM_READ, 0, 1, 1});
+	stage_wait(c, NSEC_SEC);
+	keeper_kill(stage_access(c, 1));
+	stage_wait(c, NSEC_SEC);
+	all_disks_fail(c);
+	home_end(c, false);
+}
+
 /* The other sites have only the log of a commit to disk 0, and nothing of a later one to disk 1. The successor
  * replays the first and drops it with the second. */
 static void kill_with_logs(struct cluster *c, unsigned epochs)
