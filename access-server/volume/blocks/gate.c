@@ -241,6 +241,15 @@ static bool has_writer(const struct file *f)
 	return handles_write(f) || f->ledger.entries;
 }
 
+/* A file has one mark, and several groups may drop records before it knows its own. Then the one that it was
+ * last known to be in counts. */
+static uint64_t mark_with(const struct file_gate *l, uint64_t group)
+{
+	if (!l->lost_group || l->lost_group == group || l->group == group)
+		return group;
+	return l->group ? l->lost_group : ANY_GROUP;
+}
+
 /* Their guest does not know yet that it has lost commits, and could write what depends on them. */
 static void warn_writers(const struct file *lost, uint64_t group)
 {
@@ -248,7 +257,7 @@ static void warn_writers(const struct file *lost, uint64_t group)
 
 	FILES_ACTIVE(lost->v, f)
 		if (f != lost && has_writer(f) && (!group_known(f) || f->blocks.log.group == group)) {
-			f->blocks.log.lost_group = group;
+			f->blocks.log.lost_group = mark_with(&f->blocks.log, group);
 			file_keep_loss(f);
 			file_wake(f);
 		}

@@ -255,8 +255,10 @@ void local_step(struct file *f)
 {
 	struct file_local *l = &f->local;
 
-	if (f->blocks.log.lost_group)
+	if (f->blocks.log.lost_group && !group_known(f)) {
 		local_ask_group(f);
+		timer_set_sooner(f->v, &l->timer, f->v->now + LOOK_EVERY);
+	}
 	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.unserved || f->lease.phase == PHASE_RELEASE)
 		return;
 	if (f->blocks.log.held)

@@ -3,6 +3,7 @@
  * A group's time counts only while this leader has served without a pause, so no outage of the majority uses it
  * up. And it takes a program that has one of the files open for writing (trap L8). */
 #include "common/base/mem.h"
+#include "common/wire/inventory.h"
 #include "hint-server/quorum/state.h"
 
 #define LOOK_EVERY (100 * NSEC_MSEC)
@@ -168,8 +169,12 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 bool takeovers_cannot_help(struct hint *h, const struct catalog_log *log)
 {
 	const struct stuck_log *stuck = stuck_find(&h->leader->jobs.takeovers, log->ino);
+	struct catalog_stats stats;
+	bool restored;
 
-	return !log->home && stuck && stuck->epoch == log->epoch && stuck->state == LOG_BAD_PAGE;
+	catalog_get_stats(h->catalog, &stats);
+	restored = log->epoch == incarnation_first_epoch(stats.incarnation);
+	return restored && stuck && stuck->epoch == log->epoch && stuck->state == LOG_BAD_PAGE;
 }
 
 /* --- the entry --- */
