@@ -297,16 +297,28 @@ static bool waits_for_names(struct volume *v, const struct vol_req *req)
 	return req->op == VOL_SYNC || !one_inode || (f && f->names.inherited);
 }
 
+static bool is_in_slot(struct volume *v, const struct vol_req *req)
+{
+	return req->flags & VOL_F_RESUBMITTED && call_of(v, req->id);
+}
+
 static bool must_wait(struct volume *v, const struct vol_req *req)
 {
-	return (req->flags & VOL_F_RESUBMITTED && call_of(v, req->id)) ||
-	       (req->op == VOL_SYNC && any_owed(v)) || (v->names.inherited && waits_for_names(v, req));
+	return is_in_slot(v, req) || (req->op == VOL_SYNC && any_owed(v)) ||
+	       (v->names.inherited && waits_for_names(v, req));
+}
+
+bool inherit_gates_first(struct volume *v, struct vol_req *req)
+{
+	return project_sees(v->config.project, req->ino) && !is_in_slot(v, req) && !result_before(req) &&
+	       local_holds_back(v, req);
 }
 
 bool inherit_takes(struct volume *v, struct vol_req *req)
 {
 	if (must_wait(v, req)) {
-		req_push(&v->inherit.waiting, req);
+		if (!inherit_gates_first(v, req))
+			req_push(&v->inherit.waiting, req);
 		return true;
 	}
 	if (req->flags & VOL_F_RESUBMITTED)

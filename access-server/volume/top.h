@@ -31,6 +31,9 @@ void fronts_fini(struct volume *v);
 
 bool inherit_claims(struct volume *v, struct vol_req *req); /* a resubmitted one; true: it is under way */
 bool inherit_takes(struct volume *v, struct vol_req *req);  /* true: it waits, or is answered from its result */
+/* For a request that has to wait for something else. True: it waits at the gate of local durability instead,
+ * where it fails with what it builds on, also for a successor (trap L9). */
+bool inherit_gates_first(struct volume *v, struct vol_req *req);
 void inherit_tick(struct volume *v);
 bool inherit_defers_recall(struct volume *v, uint64_t ino, unsigned what);
 bool inherit_defers_orphans(struct volume *v);

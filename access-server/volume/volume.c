@@ -200,7 +200,7 @@ void vol_submit(struct volume *v, struct vol_req *req)
 		req_push(&v->too_late, req);
 	else if (req->op == VOL_CLOSE || vol_session_valid(v))
 		vol_dispatch(v, req);
-	else
+	else if (!inherit_gates_first(v, req))
 		req_defer(v, req);
 	vol_step(v);
 }
