@@ -67,7 +67,8 @@ bool file_may_idle(const struct file *f)
 	if (!file_unused(f) || f->engine.inval_cookie || f->lease.recalled || f->locks.held ||
 	    f->blocks.learns || f->repair.run || f->repair.fill || view_busy(f))
 		return false;
-	if (f->lease.timer.slot || f->inode.timer.slot || f->blocks.resync_timer.slot || f->quorums.timer.slot)
+	if (f->lease.timer.slot || f->inode.timer.slot || f->blocks.resync_timer.slot ||
+	    f->quorums.timer.slot || f->local.timer.slot)
 		return false;
 	return !(f->repair.wanted && f->blocks.unsynced_n) &&
 	       (f->blocks.map || !f->inode.known || !file_regular(f));
