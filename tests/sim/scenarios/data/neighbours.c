@@ -389,8 +389,8 @@ void scenario_neighbour_compressed_refill(struct cluster *c)
 	}
 	load_lap(guest);
 	before = before_compression(c);
-	stage_wait(c, NSEC_SEC / 2);
-	expect_rate(c, (before_compression(c) - before) * 2, THIN * 18 / 10, "a compressed refill");
+	stage_wait(c, NSEC_SEC / 3); /* the refill is over within half a second */
+	expect_rate(c, (before_compression(c) - before) * 3, THIN * 18 / 10, "a compressed refill");
 	expect_unharmed(c, guest, alone, "a compressed refill");
 	load_end(old, stage_access(c, 2));
 	load_end(guest, stage_access(c, 1));
