@@ -40,6 +40,8 @@ void scenario_p8_turns(struct cluster *c)
 	bool was_stale = false;
 
 	stage_begin(c, 2, &w[0], 3, &w[1]);
+	/* Jitter would shuffle the writes that follow a copy, as no connection does: it would lag again. */
+	stage_distances(c, (nsec_t)(1 + c->shape.seed % 5) * NSEC_MSEC);
 	stage_expect(c, stage_write(w[0], 1, 0, 16, true) == 0, "first write");
 	for (unsigned s = 2; s <= 3; s++)
 		stage_cut(c, cluster_access_id(s), cluster_core_id(1, 0), true);
