@@ -327,15 +327,20 @@ void scenario_l6_default(struct cluster *c)
 	home_end(c, false);
 }
 
-void scenario_l6_heir(struct cluster *c)
+static void heir_finds_takeover(struct cluster *c)
 {
-	home_start(c, LAG, 0);
 	commit_at_home(c);
 	stage_crash(c, cluster_core_id(1, 0), true);
 	keeper_kill(stage_access(c, 1));
 	withhold_nothing();
 	take_over(c);
 	(void)vm_do((struct vm_op){VM_READ, 0, 1, 1});
+}
+
+void scenario_l6_heir(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	heir_finds_takeover(c);
 	all_disks_fail(c);
 	home_end(c, false);
 }
@@ -348,12 +353,7 @@ void scenario_l6_unheld(struct cluster *c)
 	writes(c, 2, 1, 1);
 	starts(c, 1);
 	home_warm(c, 0);
-	commit_at_home(c);
-	stage_crash(c, cluster_core_id(1, 0), true);
-	keeper_kill(stage_access(c, 1));
-	withhold_nothing();
-	take_over(c);
-	(void)vm_do((struct vm_op){VM_READ, 0, 1, 1});
+	heir_finds_takeover(c);
 	stage_wait(c, NSEC_SEC);
 	keeper_kill(stage_access(c, 1));
 	stage_wait(c, NSEC_SEC);
