@@ -8,7 +8,8 @@
  *   25  0.1.0 (commit 8171c3a)
  *   26  0.2.0 (commit b82d76bf)
  *   27  0.3.0 (commit 0a1e1cad)
- *   28  0.4.0
+ *   28  0.4.0 (commit b19c7470)
+ *   29  0.5.0
  *
  * Greetings keep the form of WIRE_LEVEL_OLDEST for ever. */
 #pragma once
@@ -16,7 +17,7 @@
 #include <stdint.h>
 
 #define WIRE_LEVEL_OLDEST 25
-#define WIRE_LEVEL 28
+#define WIRE_LEVEL 29
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
 #define LEVEL_VOTES 26     /* common/topology/hint_list.h */
@@ -25,6 +26,8 @@
 #define LEVEL_UNCOUNTED 27 /* a core server registers though it has no room to count its start */
 #define LEVEL_COMPRESSION 27 /* common/net/compressor.h */
 #define LEVEL_DRILLS 27 /* hint-server/catalog/drills.h */
+#define LEVEL_DATA_DIRECTORY 29 /* a core server keeps its data apart from its journal and index */
+#define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 
 struct msg;
 

@@ -17,10 +17,10 @@ from pauses import Pauses
 
 COMMIT_MAX = 0.5
 SKIPPED = 77
-NEW_LEVEL, NEW_VERSION = 28, "0.4.0"
+NEW_LEVEL, NEW_VERSION = 29, "0.5.0"
 LEVEL_REPORTS, LEVEL_SNAPSHOTS = 26, 27
 STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
-RELEASES = {"0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
+RELEASES = {"b19c7470": 28, "0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
 OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
 OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
 RELEASE = OLD if OLD in RELEASES else None
