@@ -5,6 +5,7 @@ usage: compare.py BINDIR [--write]
 
 --write makes the .txt files anew, after a change that is meant. replay.c says how to record a state;
 edited-risks.json is site-down.json with intent logs, files in one site and other certificates put in by hand.
+The states without a release in their names stand for today's: each release raises the level and version in them.
 """
 
 import difflib
