@@ -34,7 +34,7 @@ static void put_block(struct kv *kv, const struct blk *b, uint64_t loc)
 		struct leaf l = {.present = UINT64_MAX};
 
 		for (unsigned i = 0; i < LEAF_PAGES; i++) {
-			l.loc[i] = (uint32_t)loc++;
+			l.loc[i] = loc++;
 			l.sum[i] = page_sum(b->key.file, b->key.block, leaf * LEAF_PAGES + i, zeros);
 		}
 		need(format_put_leaf(kv, &b->key, leaf, &l) == 0, "store a page table");
@@ -69,7 +69,7 @@ static void mark_used(struct kv *kv, uint64_t first, uint64_t pages, bool holes)
 
 			bits[page / 64] &= ~(1ull << page % 64);
 		}
-		need(format_put_chunk(kv, (uint32_t)(at / SPACE_CHUNK_PAGES), bits) == 0, "store a bitmap");
+		need(format_put_chunk(kv, at / SPACE_CHUNK_PAGES, bits) == 0, "store a bitmap");
 	}
 }
 

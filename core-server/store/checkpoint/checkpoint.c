@@ -116,7 +116,8 @@ static void find_places(struct checkpoint *c, size_t from)
 	size_t i = from;
 
 	while (i < c->items_n) {
-		uint32_t want = 1, loc, got;
+		uint32_t want = 1, got;
+		uint64_t loc;
 
 		if (c->items[i].loc != LOC_NONE) {
 			i++;
@@ -210,7 +211,7 @@ static void write_home(struct checkpoint *c, struct home_write *w)
 	c->writing++;
 	c->wrote = true;
 	c->next += n;
-	store_io(s, &w->io, DISK_WRITE, s->data, (uint64_t)it->loc * PAGE_BYTES, mem, n * PAGE_BYTES,
+	store_io(s, &w->io, DISK_WRITE, s->data, it->loc * PAGE_BYTES, mem, n * PAGE_BYTES,
 	         on_home_written);
 }
 

@@ -39,6 +39,7 @@
 #define FLAG_STAMPED 8
 #define FLAG_CLONE 16
 #define FLAG_PARTIAL 32
+#define STORED_LOST (UINT32_MAX - 1) /* LOC_LOST in a table */
 #define DELETED_GROUP 1024
 #define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 5) + 5 + LEAF_PAGES * 9 + 8)
 
@@ -371,9 +372,11 @@ static int get_table(struct kv *kv, const struct key *k, struct leaf *out)
 	for (unsigned p = 0; p < LEAF_PAGES; p++)
 		out->sum[p] = out->present >> p & 1 ? cursor_u64(&c) : 0;
 	while (c.left && !c.bad) {
-		uint32_t loc = cursor_u32(&c);
+		uint64_t loc = cursor_u32(&c);
 		unsigned n = cursor_u8(&c);
 
+		if (loc == STORED_LOST)
+			loc = LOC_LOST;
 		if (!n)
 			take_stamps(&c, out->stamp);
 		for (; n; n--, page++) {
@@ -418,7 +421,7 @@ static int put_table(struct kv *kv, const struct key *k, const struct leaf *l, c
 	uint8_t v[LEAF_VALUE_MAX];
 	uint8_t *q = v + 8, *runs = NULL;
 	uint64_t present = 0;
-	uint32_t next = LOC_NONE;
+	uint64_t next = LOC_NONE;
 
 	for (unsigned p = 0; p < LEAF_PAGES; p++) {
 		if (!(l->present >> p & 1) || l->loc[p] == LOC_NONE)
@@ -434,7 +437,7 @@ static int put_table(struct kv *kv, const struct key *k, const struct leaf *l, c
 			continue;
 		if (!runs || l->loc[p] != next) {
 			runs = q;
-			put_u32le(runs, l->loc[p]);
+			put_u32le(runs, l->loc[p] == LOC_LOST ? STORED_LOST : (uint32_t)l->loc[p]);
 			runs[4] = 0;
 			q += 5;
 		}
@@ -584,7 +587,7 @@ int format_get_holes(struct kv *kv, struct grains *out)
 	int rc = get_value(kv, &k, &c);
 
 	while (rc == 0 && c.left && !c.bad) {
-		uint32_t loc = cursor_u32(&c);
+		uint64_t loc = cursor_u32(&c);
 
 		grains_add(out, loc, cursor_u32(&c));
 	}
@@ -598,8 +601,8 @@ int format_put_holes(struct kv *kv, const struct grains *g)
 	int rc;
 
 	for (size_t i = 0; i < g->n; i++) {
-		put_u32le(v + i * 8, g->v[i].loc);
-		put_u32le(v + i * 8 + 4, g->v[i].pages);
+		put_u32le(v + i * 8, (uint32_t)g->v[i].loc);
+		put_u32le(v + i * 8 + 4, (uint32_t)g->v[i].pages);
 	}
 	rc = put_value(kv, &k, v, g->n * 8);
 	mem_free(v);

@@ -2,7 +2,7 @@
 
 #include "common/base/mem.h"
 
-void grains_add(struct grains *g, uint32_t loc, uint32_t pages)
+void grains_add(struct grains *g, uint64_t loc, uint64_t pages)
 {
 	g->pages += pages;
 	if (g->n && g->v[g->n - 1].loc + g->v[g->n - 1].pages == loc) {
@@ -29,7 +29,7 @@ void grains_clear(struct grains *g)
 	g->pages = 0;
 }
 
-void grains_shorten(struct grains *g, uint32_t pages)
+void grains_shorten(struct grains *g, uint64_t pages)
 {
 	struct grain *last = &g->v[g->n - 1];
 

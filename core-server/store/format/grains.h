@@ -5,8 +5,8 @@
 #include <stdint.h>
 
 struct grain {
-	uint32_t loc;
-	uint32_t pages;
+	uint64_t loc;
+	uint64_t pages;
 };
 
 struct grains {
@@ -15,7 +15,7 @@ struct grains {
 	uint64_t pages;            /* of all of them */
 };
 
-void grains_add(struct grains *g, uint32_t loc, uint32_t pages);
+void grains_add(struct grains *g, uint64_t loc, uint64_t pages);
 void grains_move(struct grains *to, struct grains *from);
 void grains_clear(struct grains *g);
-void grains_shorten(struct grains *g, uint32_t pages); /* the last run, which has at least so many */
+void grains_shorten(struct grains *g, uint64_t pages); /* the last run, which has at least so many */

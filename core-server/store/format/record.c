@@ -117,7 +117,7 @@ uint8_t *record_put_change(uint8_t *p, const struct change *c)
 		put_u16le(p, c->runs[i].first);
 		put_u16le(p + 2, c->runs[i].pages);
 		p[4] = (uint8_t)c->runs[i].kind;
-		p = put32(p + 5, c->runs[i].loc);
+		p = put32(p + 5, (uint32_t)c->runs[i].loc);
 		if (is_of_history(c->op))
 			p = put64(p, c->runs[i].keep);
 	}

@@ -31,14 +31,14 @@ static void set_overlay(struct store *s, struct leaf *l, unsigned i, struct jbuf
 		space_reserve_page(s);
 }
 
-static void set_loc(struct store *s, struct leaf *l, unsigned i, uint32_t loc)
+static void set_loc(struct store *s, struct leaf *l, unsigned i, uint64_t loc)
 {
 	if (loc_real(l->loc[i]) && l->loc[i] != loc)
 		space_supersede(s, l->loc[i]);
 	l->loc[i] = loc;
 }
 
-static uint32_t new_loc(const struct run *run, uint32_t n)
+static uint64_t new_loc(const struct run *run, uint32_t n)
 {
 	if (run->kind == RUN_EXTENT || run->kind == RUN_MOVED)
 		return run->loc + n;
@@ -47,7 +47,7 @@ static uint32_t new_loc(const struct run *run, uint32_t n)
 
 /* Trap S1: the live page gives its place to the retained one, and the next change replaces it. In a replay it
  * may have another place already. Returns the place to retain. */
-static uint32_t give_up_place(struct store *s, struct blk *b, uint32_t page, uint32_t loc)
+static uint64_t give_up_place(struct store *s, struct blk *b, uint32_t page, uint64_t loc)
 {
 	struct leaf *l = index_leaf(s, b, page / LEAF_PAGES, true);
 	const unsigned i = page % LEAF_PAGES;
@@ -88,7 +88,8 @@ static void apply_runs(struct store *s, struct blk *b, const struct change *c, s
 		const struct run *run = &c->runs[r];
 
 		for (uint32_t n = 0; n < run->pages; n++) {
-			uint32_t page = run->first + n, loc = new_loc(run, n);
+			const uint32_t page = run->first + n;
+			uint64_t loc = new_loc(run, n);
 			const unsigned i = page % LEAF_PAGES;
 			struct leaf *l;
 			int more;

@@ -29,7 +29,7 @@ struct overlay {
 /* Page table of 64 pages of a block: the unit kept in the kv. */
 struct leaf {
 	uint64_t present;          /* absent pages are holes */
-	uint32_t loc[LEAF_PAGES];  /* LOC_NONE: only in the overlay yet; LOC_LOST */
+	uint64_t loc[LEAF_PAGES];  /* LOC_NONE: only in the overlay yet; LOC_LOST */
 	uint64_t sum[LEAF_PAGES];
 	struct overlay *overlay;
 	uint64_t *stamp;           /* of each page, holes included; NULL: all have 0 */
@@ -230,7 +230,7 @@ struct home_page {
 	struct blk *blk;
 	uint64_t keep;             /* of its table */
 	uint32_t page;
-	uint32_t loc;
+	uint64_t loc;
 	uint8_t *mem;
 	struct jbuf *buf;
 };

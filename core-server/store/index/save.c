@@ -15,14 +15,14 @@ static bool late(const struct store *s, const struct index_cursor *m)
 	return s->config.now(s->config.ctx) - m->began >= TURN_MAX;
 }
 
-static uint32_t place_at(const struct leaf *l, unsigned p)
+static uint64_t place_at(const struct leaf *l, unsigned p)
 {
 	return l->present >> p & 1 && loc_real(l->loc[p]) ? l->loc[p] : LOC_NONE;
 }
 
 /* The kv may already have what follows a file's deletion in the journal: a block with the same number that
  * was written again. Large writes then use the same places. */
-static bool made_anew(struct store *s, const struct block_key *k, unsigned i, unsigned p, uint32_t loc)
+static bool made_anew(struct store *s, const struct block_key *k, unsigned i, unsigned p, uint64_t loc)
 {
 	struct blk *b;
 
@@ -56,7 +56,7 @@ static int remove_table(struct store *s, const struct block_key *k, struct table
 	if (rc < 0)
 		return rc;
 	for (unsigned p = 0; p < LEAF_PAGES; p++) {
-		const uint32_t was = place_at(&old, p);
+		const uint64_t was = place_at(&old, p);
 
 		if (was == LOC_NONE)
 			continue;
@@ -168,7 +168,7 @@ static int replace_table(struct store *s, const struct blk *b, struct table_id i
 	if (rc < 0)
 		return rc;
 	for (unsigned p = 0; p < LEAF_PAGES; p++) {
-		const uint32_t was = place_at(&old, p), is = new ? place_at(new, p) : LOC_NONE;
+		const uint64_t was = place_at(&old, p), is = new ? place_at(new, p) : LOC_NONE;
 
 		if (was != is && was != LOC_NONE)
 			grains_add(&m->gone, was, 1);
@@ -183,7 +183,7 @@ static int replace_table(struct store *s, const struct blk *b, struct table_id i
 static void commit_all(struct store *s, const struct grains *g, bool on)
 {
 	for (size_t i = 0; i < g->n; i++)
-		for (uint32_t p = 0; p < g->v[i].pages; p++)
+		for (uint64_t p = 0; p < g->v[i].pages; p++)
 			space_commit(s, g->v[i].loc + p, on);
 }
 
@@ -193,7 +193,7 @@ static void settle(struct store *s, const struct moves *m)
 	commit_all(s, &m->gone, false);
 	commit_all(s, &m->come, true);
 	for (size_t i = 0; i < m->gone.n; i++) {
-		for (uint32_t p = 0; p < m->gone.v[i].pages; p++) {
+		for (uint64_t p = 0; p < m->gone.v[i].pages; p++) {
 			if (space_committed(s, m->gone.v[i].loc + p))
 				continue;
 			space_give_back(s, m->gone.v[i].loc + p, 1);

@@ -411,7 +411,7 @@ static void check_large(struct replay *r)
 		}
 		n = MIN(run->pages - r->check_page, (uint32_t)(WINDOW_BYTES / PAGE_BYTES));
 		if (!r->win_data || !r->win_len) {
-			uint64_t off = ((uint64_t)run->loc + r->check_page) * PAGE_BYTES;
+			uint64_t off = (run->loc + r->check_page) * PAGE_BYTES;
 
 			if (off + n * PAGE_BYTES > r->store->disk->ops->size(r->store->data)) {
 				end_walk(r, false);

@@ -170,7 +170,7 @@ static void add_page(struct reading *rd, uint32_t k)
 {
 	struct store_read *r = rd->r;
 	uint8_t *to = r->data.buf->data + (size_t)k * PAGE_BYTES;
-	uint64_t off = (uint64_t)rd->spots[k].loc * PAGE_BYTES;
+	uint64_t off = rd->spots[k].loc * PAGE_BYTES;
 	struct piece *last = rd->pieces_n ? &rd->pieces[rd->pieces_n - 1] : NULL;
 
 	if (rd->spots[k].mem) {

@@ -19,7 +19,8 @@ struct blk;
 
 /* Where a read finds a page that is no hole. */
 struct spot {
-	uint32_t page, loc;
+	uint32_t page;
+	uint64_t loc;
 	const uint8_t *mem;        /* not NULL: its bytes, until the store changes */
 	struct store_range range;
 };

@@ -74,7 +74,7 @@ static uint32_t step_end(struct store *s, struct blk *b, uint32_t first, struct 
 			continue;
 		if (left.pages-- == 0 || (l->loc[i] != adjacent && left.runs-- == 0))
 			return p;
-		adjacent = (uint64_t)l->loc[i] + 1;
+		adjacent = l->loc[i] + 1;
 	}
 	return end;
 }

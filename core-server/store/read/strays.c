@@ -10,7 +10,7 @@
 #include "common/wire/msg.h"
 #include "core-server/store/state.h"
 
-#define STRAYS_MAX (128u << 10) /* 5 MiB */
+#define STRAYS_MAX (128u << 10) /* 6 MiB */
 #define GAP_PAGES 32u           /* passing over so many is far quicker than a seek */
 
 struct stray_run {
@@ -58,7 +58,7 @@ static void on_run(struct disk_req *io)
 
 	for (size_t i = run->first; i < run->end && io->result >= 0; i++) {
 		struct stray *p = &t->v[i];
-		const uint8_t *bytes = (uint8_t *)io->iov[0].p + ((uint64_t)p->loc * PAGE_BYTES - io->off);
+		const uint8_t *bytes = (uint8_t *)io->iov[0].p + (p->loc * PAGE_BYTES - io->off);
 
 		p->suspect = page_sum(p->key.file, p->key.block, p->page, bytes) != p->sum;
 	}
@@ -72,7 +72,7 @@ static void on_run(struct disk_req *io)
 /* Returns how many pages the run covers, with its gaps. */
 static uint32_t next_run(struct strays *t, struct stray_run *run, uint32_t pages)
 {
-	const uint32_t begin = t->v[t->read].loc;
+	const uint64_t begin = t->v[t->read].loc;
 
 	*run = (struct stray_run){.all = t, .first = t->read};
 	do
@@ -80,7 +80,7 @@ static uint32_t next_run(struct strays *t, struct stray_run *run, uint32_t pages
 	while (t->read < t->n && loc_real(t->v[t->read].loc) && t->v[t->read].loc - begin < pages &&
 	       t->v[t->read].loc - t->v[t->read - 1].loc <= GAP_PAGES);
 	run->end = t->read;
-	return t->v[t->read - 1].loc - begin + 1;
+	return (uint32_t)(t->v[t->read - 1].loc - begin + 1);
 }
 
 bool strays_read(struct store *s, struct strays *t, struct scrub_step step)
@@ -98,7 +98,7 @@ bool strays_read(struct store *s, struct strays *t, struct scrub_step step)
 		struct stray_run *run = &t->runs[t->reading++];
 		const uint32_t pages = next_run(t, run, step.pages - at);
 
-		store_io(s, &run->io, DISK_READ, s->data, (uint64_t)t->v[run->first].loc * PAGE_BYTES,
+		store_io(s, &run->io, DISK_READ, s->data, t->v[run->first].loc * PAGE_BYTES,
 		         t->buffer->data + (size_t)at * PAGE_BYTES, (size_t)pages * PAGE_BYTES, on_run);
 		at += pages;
 	}

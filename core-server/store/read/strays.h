@@ -12,7 +12,7 @@ struct stray {
 	struct block_key key;
 	uint64_t keep;             /* of its table */
 	uint64_t sum;
-	uint32_t loc;
+	uint64_t loc;
 	uint16_t page;
 	bool suspect, skipped;
 };

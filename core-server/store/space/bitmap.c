@@ -41,9 +41,9 @@ void space_set_pages(struct store *s, uint64_t pages)
 	runs_grown(s, before);
 }
 
-void space_mark(struct store *s, uint32_t loc, uint32_t pages)
+void space_mark(struct store *s, uint64_t loc, uint64_t pages)
 {
-	for (uint32_t i = loc; i < loc + pages; i++) {
+	for (uint64_t i = loc; i < loc + pages; i++) {
 		if (i >= s->space.pages || bit(s->space.used, i))
 			continue;
 		CHECK(s->space.free > 0);
@@ -52,11 +52,11 @@ void space_mark(struct store *s, uint32_t loc, uint32_t pages)
 	}
 }
 
-void space_unmark(struct store *s, uint32_t loc, uint32_t pages)
+void space_unmark(struct store *s, uint64_t loc, uint64_t pages)
 {
 	struct space *sp = &s->space;
 
-	for (uint32_t i = loc; i < loc + pages; i++) {
+	for (uint64_t i = loc; i < loc + pages; i++) {
 		CHECK(bit(sp->used, i));
 		CHECK(!bit(sp->committed, i));
 		bit_clear(sp->used, i);
@@ -83,7 +83,7 @@ uint64_t space_last_run(const struct store *s, uint64_t *end, uint64_t most)
 	return n;
 }
 
-void space_commit(struct store *s, uint32_t loc, bool on)
+void space_commit(struct store *s, uint64_t loc, bool on)
 {
 	struct space *sp = &s->space;
 
@@ -96,14 +96,14 @@ void space_commit(struct store *s, uint32_t loc, bool on)
 	sp->chunk_dirty[loc / SPACE_CHUNK_PAGES] = 1;
 }
 
-bool space_committed(const struct store *s, uint32_t loc)
+bool space_committed(const struct store *s, uint64_t loc)
 {
 	return loc < s->space.pages && bit(s->space.committed, loc);
 }
 
 /* The lowest place that fits: space written before needs no work of the file system at the next sync, and
  * single pages fill the holes, which leaves the long runs to large writes. */
-uint32_t space_alloc(struct store *s, uint32_t want, uint32_t *loc)
+uint32_t space_alloc(struct store *s, uint32_t want, uint64_t *loc)
 {
 	struct space *sp = &s->space;
 	uint32_t got;

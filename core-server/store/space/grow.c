@@ -157,7 +157,7 @@ bool grow_data_start(struct store *s, uint64_t pages)
 /* It takes nothing that holes.c would have to give back. */
 bool grow_run_start(struct store *s, uint32_t pages)
 {
-	uint32_t loc;
+	uint64_t loc;
 
 	if (runs_find(s, pages, &loc) == pages || store_starved(s))
 		return false;

@@ -37,8 +37,8 @@ static void choose(struct store *s, uint64_t want)
 		end -= n;
 		if (n < PAGES_LEAST)
 			continue;
-		space_mark(s, (uint32_t)end, (uint32_t)n);
-		grains_add(going, (uint32_t)end, (uint32_t)n);
+		space_mark(s, end, n);
+		grains_add(going, end, n);
 		want -= n;
 	}
 	TRACE("store.holes.going pages grains", going->pages, going->n, 0, 0);
@@ -90,8 +90,8 @@ bool holes_step(struct store *s)
 	g = h->going.v[h->discarded];
 	h->busy = true;
 	h->io = (struct disk_req){0};
-	store_io(s, &h->io, DISK_DISCARD, s->data, (uint64_t)g.loc * PAGE_BYTES, NULL,
-	         (uint64_t)g.pages * PAGE_BYTES, on_discarded);
+	store_io(s, &h->io, DISK_DISCARD, s->data, g.loc * PAGE_BYTES, NULL,
+	         g.pages * PAGE_BYTES, on_discarded);
 	return false;
 }
 
@@ -105,7 +105,7 @@ struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n
 	for (size_t i = given->n; i-- > 0 && pages; ++*n) {
 		uint64_t some = MIN(pages, given->v[i].pages);
 
-		v[*n].off = ((uint64_t)given->v[i].loc + given->v[i].pages - some) * PAGE_BYTES;
+		v[*n].off = (given->v[i].loc + given->v[i].pages - some) * PAGE_BYTES;
 		v[*n].len = some * PAGE_BYTES;
 		pages -= some;
 	}
@@ -115,10 +115,10 @@ struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n
 void holes_filled(struct store *s, const struct disk_range *v, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++) {
-		uint32_t some = (uint32_t)(v[i].len / PAGE_BYTES);
+		uint64_t some = v[i].len / PAGE_BYTES;
 
 		grains_shorten(&s->space.holes.given, some);
-		space_unmark(s, (uint32_t)(v[i].off / PAGE_BYTES), some);
+		space_unmark(s, v[i].off / PAGE_BYTES, some);
 		s->space.holes.changed = true;
 	}
 }
@@ -159,7 +159,7 @@ int holes_load(struct store *s)
 	if (rc != ERR_CORRUPT)
 		return rc == -ENOENT ? 0 : rc;
 	grains_clear(given);
-	grains_add(given, 0, (uint32_t)s->space.pages);
+	grains_add(given, 0, s->space.pages);
 	return 0;
 }
 
@@ -170,10 +170,10 @@ void holes_rebuild(struct store *s)
 
 	h->given = (struct grains){0};
 	for (size_t i = 0; i < named.n; i++)
-		for (uint64_t p = named.v[i].loc; p < (uint64_t)named.v[i].loc + named.v[i].pages; p++)
+		for (uint64_t p = named.v[i].loc; p < named.v[i].loc + named.v[i].pages; p++)
 			if (space_is_free(s, p)) {
-				space_mark(s, (uint32_t)p, 1);
-				grains_add(&h->given, (uint32_t)p, 1);
+				space_mark(s, p, 1);
+				grains_add(&h->given, p, 1);
 			}
 	h->changed = named.n > 0;
 	mem_free(named.v);

@@ -42,7 +42,7 @@ void guard_end(struct store *s, struct read_guard *g)
 }
 
 /* A durable change replaced the page. */
-void space_supersede(struct store *s, uint32_t loc)
+void space_supersede(struct store *s, uint64_t loc)
 {
 	if (space_committed(s, loc))
 		s->space.superseded += !s->replay;
@@ -68,7 +68,7 @@ void space_cut_found(struct store *s)
 	s->space.cutting -= s->space.cutting > 0;
 }
 
-void space_give_back(struct store *s, uint32_t loc, uint32_t pages)
+void space_give_back(struct store *s, uint64_t loc, uint64_t pages)
 {
 	grains_add(&s->space.cut, loc, pages);
 }

@@ -44,7 +44,7 @@ static void set_bound(struct space *sp, uint64_t chunk, uint64_t pages)
 }
 
 /* Returns `want` if such a run begins in the chunk, and where the first one does. Else the chunk's longest. */
-static uint32_t search_chunk(const struct space *sp, uint64_t chunk, uint32_t want, uint32_t *loc)
+static uint32_t search_chunk(const struct space *sp, uint64_t chunk, uint32_t want, uint64_t *loc)
 {
 	const uint64_t end = MIN((chunk + 1) * SPACE_CHUNK_PAGES, sp->pages);
 	uint64_t at = chunk * SPACE_CHUNK_PAGES, longest = 0;
@@ -53,13 +53,13 @@ static uint32_t search_chunk(const struct space *sp, uint64_t chunk, uint32_t wa
 		const uint64_t behind = first_page(sp, at, MIN(at + want, sp->pages), true);
 
 		longest = MAX(longest, behind - at);
-		*loc = (uint32_t)at;
+		*loc = at;
 		at = behind;
 	}
 	return (uint32_t)longest;
 }
 
-uint32_t runs_find(struct store *s, uint32_t want, uint32_t *loc)
+uint32_t runs_find(struct store *s, uint32_t want, uint64_t *loc)
 {
 	struct space *sp = &s->space;
 
@@ -110,7 +110,7 @@ void runs_grown(struct store *s, uint64_t from)
 void runs_measure(struct store *s)
 {
 	struct space *sp = &s->space;
-	uint32_t loc;
+	uint64_t loc;
 
 	for (uint64_t chunk = 0; chunk * SPACE_CHUNK_PAGES < sp->pages; chunk++)
 		set_bound(sp, chunk, search_chunk(sp, chunk, RUN_MAX, &loc));

@@ -3,16 +3,16 @@
 #include "common/topology/capacity.h"
 #include "core-server/store/state.h"
 
-_Static_assert(CAPACITY_MAX / PAGE_BYTES - 1 == LOC_NONE, "distcloud check tells of this limit");
+_Static_assert(CAPACITY_MAX / PAGE_BYTES - 3 == NARROW_PAGES, "distcloud check tells of this limit");
 
 void space_init(struct store *s, uint64_t pages)
 {
 	struct space *sp = &s->space;
 	uint64_t max = s->config.data_bytes_max / PAGE_BYTES;
 
-	sp->pages_max = max ? MIN(max, (uint64_t)LOC_LOST - 1) : LOC_LOST - 1;
+	sp->pages_max = max ? MIN(max, NARROW_PAGES) : NARROW_PAGES;
 	sp->read_seq = 1;
-	space_set_pages(s, MIN(pages, (uint64_t)LOC_LOST - 1));
+	space_set_pages(s, MIN(pages, NARROW_PAGES));
 	sp->pages_max = MAX(sp->pages_max, sp->pages); /* a file is not made smaller */
 }
 
@@ -47,8 +47,8 @@ static void keep_replaced(struct store *s)
 
 	s->space.next = (struct grains){0};
 	for (size_t i = 0; i < replaced.n; i++)
-		for (uint32_t p = 0; p < replaced.v[i].pages; p++) {
-			uint32_t loc = replaced.v[i].loc + p;
+		for (uint64_t p = 0; p < replaced.v[i].pages; p++) {
+			uint64_t loc = replaced.v[i].loc + p;
 
 			if (!space_is_free(s, loc))
 				continue;

@@ -4,12 +4,13 @@
 #include "core-server/store/space/grow.h"
 #include "core-server/store/space/holes.h"
 
-#define LOC_NONE UINT32_MAX      /* page numbers of the data file: 16 TiB a store at most */
+#define LOC_NONE UINT64_MAX      /* in the place of a page number of the data file */
 #define LOC_LOST (LOC_NONE - 1)  /* the page has a checksum, but its bytes are lost */
+#define NARROW_PAGES ((uint64_t)UINT32_MAX - 2) /* of a store whose format has 32 bits for a place */
 #define INDEX_SLACK ((uint64_t)16 << 20) /* for old versions of the tree's pages, and for the reserve */
 #define MUCH_DELETED (((uint64_t)32 << 20) / PAGE_BYTES) /* so much that people look whether it is free */
 
-static inline bool loc_real(uint32_t loc)
+static inline bool loc_real(uint64_t loc)
 {
 	return loc < LOC_LOST;
 }
@@ -52,15 +53,15 @@ struct space {
 /* --- bitmap.c --- */
 
 void space_set_pages(struct store *s, uint64_t pages); /* the data file has grown */
-void space_mark(struct store *s, uint32_t loc, uint32_t pages); /* used, idempotent */
-void space_unmark(struct store *s, uint32_t loc, uint32_t pages); /* free */
+void space_mark(struct store *s, uint64_t loc, uint64_t pages); /* used, idempotent */
+void space_unmark(struct store *s, uint64_t loc, uint64_t pages); /* free */
 bool space_is_free(const struct store *s, uint64_t loc);
 /* The last run of free pages before *end, of at most `most`, which then ends there; 0: none. */
 uint64_t space_last_run(const struct store *s, uint64_t *end, uint64_t most);
-void space_commit(struct store *s, uint32_t loc, bool on);      /* `committed` bit */
-bool space_committed(const struct store *s, uint32_t loc);
+void space_commit(struct store *s, uint64_t loc, bool on);      /* `committed` bit */
+bool space_committed(const struct store *s, uint64_t loc);
 /* Up to `want` pages in a row out of a reservation; 0 only without one. */
-uint32_t space_alloc(struct store *s, uint32_t want, uint32_t *loc);
+uint32_t space_alloc(struct store *s, uint32_t want, uint64_t *loc);
 MUST_CHECK int space_load_bits(struct store *s);
 MUST_CHECK int space_save(struct store *s);
 /* After replay: nothing is reserved, and used is only what the kv refers to. */
@@ -70,7 +71,7 @@ void space_use_committed(struct store *s);
 
 /* The first run of `want` free pages, or else the first of the longest. Returns its pages, no more than a block
  * can have; 0: nothing is free. */
-uint32_t runs_find(struct store *s, uint32_t want, uint32_t *loc);
+uint32_t runs_find(struct store *s, uint32_t want, uint64_t *loc);
 void runs_freed(struct store *s, uint64_t loc, uint64_t pages); /* `used` says so already */
 void runs_grown(struct store *s, uint64_t from);                /* the pages from there on are new */
 void runs_measure(struct store *s);                             /* all of `used` has changed */
@@ -97,11 +98,11 @@ void guard_begin(struct store *s, struct read_guard *g);
 void guard_end(struct store *s, struct read_guard *g);
 bool guard_clear(const struct store *s, uint64_t seq); /* no read older than `seq` */
 bool guard_awaited(const struct store *s, const struct read_guard *g); /* by a checkpoint, or by free space */
-void space_supersede(struct store *s, uint32_t loc);
+void space_supersede(struct store *s, uint64_t loc);
 void space_note_deleted(struct store *s, uint64_t pages);
 void space_cut(struct store *s);       /* a checkpoint begins */
 void space_cut_found(struct store *s); /* it has found one of the superseded pages */
-void space_give_back(struct store *s, uint32_t loc, uint32_t pages); /* with the running checkpoint */
+void space_give_back(struct store *s, uint64_t loc, uint64_t pages); /* with the running checkpoint */
 void space_cut_done(struct store *s);
 bool space_coming(const struct store *s); /* some pages are on their way to being free */
 

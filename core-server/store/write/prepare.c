@@ -10,7 +10,7 @@
 #define SCATTERED_BYTES_MAX (1u << 20)
 
 static struct run *add_run(struct change *c, enum run_kind kind, uint32_t first, uint32_t pages,
-                           uint32_t loc)
+                           uint64_t loc)
 {
 	c->runs = mem_resize(c->runs, c->runs_n + 1, sizeof(*c->runs));
 	c->runs[c->runs_n] = (struct run){(uint16_t)first, (uint16_t)pages, kind, loc, 0};
@@ -229,7 +229,7 @@ static int fetch_old(struct op *op, struct old_page *o)
 	o->sum = l->sum[i];
 	op->reads_left++;
 	guard_begin(s, &o->guard);
-	store_io(s, &o->io, DISK_READ, s->data, (uint64_t)l->loc[i] * PAGE_BYTES, o->mem, PAGE_BYTES,
+	store_io(s, &o->io, DISK_READ, s->data, l->loc[i] * PAGE_BYTES, o->mem, PAGE_BYTES,
 	         on_old_read);
 	return 1;
 }
@@ -313,14 +313,14 @@ static void straighten(struct op *op)
 }
 
 static void write_extent(struct op *op, struct data_write *w, unsigned k, uint32_t pages,
-                         uint32_t loc)
+                         uint64_t loc)
 {
 	struct disk_req *io = &w->io;
 
 	*io = (struct disk_req){
 		.op = DISK_WRITE,
 		.file = op->store->data,
-		.off = (uint64_t)loc * PAGE_BYTES,
+		.off = loc * PAGE_BYTES,
 		.len = (uint64_t)pages * PAGE_BYTES,
 		.done = on_data_written,
 	};
@@ -355,7 +355,8 @@ static void write_large(struct op *op)
 			continue;
 		}
 		while (left) {
-			uint32_t loc, n = space_alloc(op->store, left, &loc);
+			uint64_t loc;
+			const uint32_t n = space_alloc(op->store, left, &loc);
 
 			CHECK(n > 0); /* it was reserved */
 			op->reserved -= n;

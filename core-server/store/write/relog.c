@@ -12,9 +12,9 @@
 /* A page that lies beside neither of its neighbours takes a disk request of its own in any place. */
 bool relog_pays(const struct leaf *l, unsigned i)
 {
-	const uint32_t loc = l->loc[i];
-	const uint32_t before = i > 0 ? l->loc[i - 1] : LOC_NONE;
-	const uint32_t behind = i < LEAF_PAGES - 1 ? l->loc[i + 1] : LOC_NONE;
+	const uint64_t loc = l->loc[i];
+	const uint64_t before = i > 0 ? l->loc[i - 1] : LOC_NONE;
+	const uint64_t behind = i < LEAF_PAGES - 1 ? l->loc[i + 1] : LOC_NONE;
 
 	return (loc_real(before) && before + 1 == loc) || behind == loc + 1;
 }
@@ -101,7 +101,7 @@ static void read_next(struct op *op)
 	const struct old_run *o = &g->runs[g->n - 1];
 	const struct run *r = &op->retain.runs[o->run];
 
-	store_io(op->store, &g->io, DISK_READ, op->store->data, (uint64_t)r->loc * PAGE_BYTES, o->mem,
+	store_io(op->store, &g->io, DISK_READ, op->store->data, r->loc * PAGE_BYTES, o->mem,
 	         (size_t)r->pages * PAGE_BYTES, on_read);
 }
 

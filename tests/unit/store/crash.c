@@ -536,7 +536,7 @@ static void verify_listing_of(struct trial *t, unsigned f)
 			fail(t, "a block is missing from the list", &b[i], 1);
 }
 
-static void count_page(struct trial *t, const struct model_block *b, uint32_t loc, uint64_t *seen)
+static void count_page(struct trial *t, const struct model_block *b, uint64_t loc, uint64_t *seen)
 {
 	if (seen[loc / 64] >> (loc % 64) & 1)
 		fail(t, "a page of the data file is used twice", b, loc);
@@ -603,7 +603,7 @@ static void verify_index(struct trial *t)
 			fail(t, "a block record counts its retained pages wrongly", b, rec.retained);
 	}
 	for (uint64_t i = 0; i < s->space.pages; i++)
-		committed += space_committed(s, (uint32_t)i);
+		committed += space_committed(s, i);
 	if (committed != referred)
 		fail(t, "pages of the data file are lost", NULL, committed - referred);
 	if (store_retained_pages(s) != all_retained || format_get_retained_pages(t->g.kv) != all_retained)

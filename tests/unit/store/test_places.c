@@ -34,7 +34,8 @@ static uint32_t some(struct model *m, uint32_t most)
 static void model_alloc(struct model *m)
 {
 	const uint32_t want = some(m, 4096);
-	uint32_t best = 0, best_at = 0, loc = 0;
+	uint32_t best = 0, best_at = 0;
+	uint64_t loc = 0;
 
 	for (uint32_t p = 0, run = 0; p < m->pages && best < want; p++) {
 		run = m->used[p] ? 0 : run + 1;
@@ -45,7 +46,7 @@ static void model_alloc(struct model *m)
 	}
 	m->store.space.reserved = want;
 	cr_assert_eq(space_alloc(&m->store, want, &loc), best);
-	cr_assert(!best || loc == best_at, "%u pages at %u, not at %u", best, loc, best_at);
+	cr_assert(!best || loc == best_at, "%u pages at %" PRIu64 ", not at %u", best, loc, best_at);
 	memset(m->used + best_at, 1, best);
 }
 
