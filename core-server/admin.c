@@ -92,6 +92,8 @@ void core_stats(struct server *s, json_t *o)
 	admin_put(o, "start", store_start_counter(c->store));
 	admin_put(o, "journal", store_journal_position(c->store));
 	admin_put(o, "damaged_blocks", store_damaged(c->store));
+	if (s->config.data_directory[0])
+		json_object_set_new(o, "data_directory", admin_path(s->config.data_directory));
 }
 
 static void report_bad_pages(struct core *c, struct server_report *r)
@@ -173,11 +175,15 @@ static json_t *run_place(void *ctx, const json_t *args, enum status *status)
 {
 	const struct config *config = &((struct core *)ctx)->server.config;
 	const char *name = "";
+	json_t *o;
 
 	(void)args, (void)status;
 	for (unsigned i = 0; i < config->servers; i++)
 		name = config->here[i].id == config->id ? config->here[i].name : name;
-	return json_pack("{s:s, s:o}", "name", name, "directory", admin_path(config->directory));
+	o = json_pack("{s:s, s:o}", "name", name, "directory", admin_path(config->directory));
+	if (config->data_directory[0])
+		json_object_set_new(o, "data_directory", admin_path(config->data_directory));
+	return o;
 }
 
 static json_t *run_scrub(void *ctx, const json_t *args, enum status *status)

@@ -7,6 +7,7 @@
  * scrub_uv.c    the file with the scrub's record
  * backup_uv.c   its images of the catalog
  * admin.c       what `distcloud` may ask, answered in JSON
+ * move_index_sys.c  --move-index
  * main_uv.c     what it is called with
  *
  * What all servers have in common is in common/server. */
@@ -26,6 +27,7 @@
 struct core {
 	struct server server; /* first: server_uv.h */
 
+	int data_lock;             /* of its data directory; 0: none */
 	struct kv *kv;
 	struct kv_worker kv_worker;
 	struct disk *disk;
@@ -43,7 +45,7 @@ struct core {
 	nsec_t valid_until;   /* as the replica was told */
 	uint64_t complete_from;
 	uint64_t map_seen;    /* newest version of the cluster map that the catalog reported */
-	bool full, starved;   /* as logged */
+	bool full, starved, lacks_level; /* as logged */
 	bool last_checkpoint; /* it is waited for */
 	bool ready_to_close, closed;
 };
@@ -54,6 +56,9 @@ MUST_CHECK int core_format(struct server *s, char *why, size_t why_size);
 MUST_CHECK int core_start(struct server *s, char *why, size_t why_size);
 /* Closes files and frees memory, once the loop is empty. */
 void core_close(struct server *s);
+
+/* Where that part of the store lies. */
+const char *core_directory(const struct core *c, enum disk_part part);
 
 /* --- core_uv.c --- */
 void core_opened(struct core *c, int rc);

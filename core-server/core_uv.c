@@ -60,6 +60,17 @@ static void tell_hanging(struct core *c, bool hangs)
 	c->hangs = hangs;
 }
 
+static void tell_level(struct core *c)
+{
+	const bool lacks = session_lacks_level(c->server.session);
+
+	if (lacks && !c->lacks_level)
+		log_error("core.level", "not serving: data_directory needs level %d, and the cluster is at "
+		          "level %u. Upgrade all servers, and run distcloud upgrade --finish",
+		          LEVEL_DATA_DIRECTORY, c->server.env.levels.cluster);
+	c->lacks_level = lacks;
+}
+
 static void on_stats(void *ctx, struct msg_heartbeat *hb)
 {
 	struct core *c = ctx;
@@ -258,6 +269,7 @@ nsec_t core_tick(struct server *s, nsec_t now)
 		return due;
 	due = MIN(due, session_tick(s->session, now));
 	core_session_heard(s);
+	tell_level(c);
 	due = MIN(due, notes_file_tick(&c->notes, c->map_seen, now));
 	due = MIN(due, core_backups_tick(&c->backups, now));
 	store_set_beside(c->store, c->backups.stock.bytes);

@@ -3,8 +3,10 @@
 
 #include <sys/prctl.h>
 
+#include "core-server/move_index.h"
+
 static const char usage[] =
-	"usage: distcloud-core [--config FILE] [--name NAME] [--format]\n"
+	"usage: distcloud-core [--config FILE] [--name NAME] [--format | --move-index]\n"
 	"\n"
 	"Keeps replicas of blocks on this machine's disk.\n"
 	"\n"
@@ -12,12 +14,14 @@ static const char usage[] =
 	"  -n, --name NAME    which server of the machine, such as core2;\n"
 	"                     of /etc/distcloud/distcloud.conf unless --config says another file\n"
 	"      --format       make the directory of a new server, then end\n"
+	"      --move-index   move all but the data from its data_directory, which was its\n"
+	"                     directory until now, to its new directory, then end\n"
 	"  -h, --help         this text\n"
 	"  -V, --version      version of the program\n"
 	"\n"
 	"It runs in the foreground, logs to standard error and ends cleanly on SIGTERM or\n"
 	"SIGINT. SIGUSR1 writes its trace to standard error. Exit status: 0 stopped as\n"
-	"asked or formatted, 1 failed, 2 wrong usage or configuration.\n";
+	"asked, formatted or moved, 1 failed, 2 wrong usage or configuration.\n";
 
 static const struct server_ops ops = {
 	.program = "distcloud-core",
@@ -29,6 +33,7 @@ static const struct server_ops ops = {
 	.stats = core_stats,
 	.report = core_report,
 	.format = core_format,
+	.move_index = move_index,
 	.start = core_start,
 	.tick = core_tick,
 	.stop = core_stop,

@@ -2,18 +2,45 @@
 #include "core-server/core.h"
 
 #include <stdio.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/disk/disk_uring.h"
 #include "common/kv/kv_ahead.h"
+#include "common/server/data_dir.h"
 #include "common/server/heap_sys.h"
+
+#define KV_BYTES_MIN ((uint64_t)1 << 30)
+#define KV_BYTES_MAX ((uint64_t)32 << 40) /* for the largest store; x86-64 has 128 TiB of addresses */
+
+static bool has_addresses(uint64_t bytes)
+{
+	void *p = mmap(NULL, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	return p != MAP_FAILED && munmap(p, bytes) == 0;
+}
 
 /* Page tables take about a hundredth of the data, files of one page an eighth (space/capacity.c); LMDB keeps
  * old versions during a checkpoint. Twice that, so that never the index but the disk is full first. The file
- * is sparse: this is a bound, not a size, and a store that was made with a lower one grows beyond it. */
+ * is sparse: this is a bound, not a size, and a store that was made with a lower one grows beyond it.
+ *
+ * All of it is mapped. Where addresses are few, as on arm64 with 39 bits, a third of them stays free. */
 static uint64_t kv_bytes(uint64_t data)
 {
-	return MAX(data / 4, (uint64_t)1 << 30);
+	uint64_t bytes = MIN(data / 4, KV_BYTES_MAX);
+
+	while (bytes > KV_BYTES_MIN && !has_addresses(bytes + bytes / 2))
+		bytes = ALIGN_UP(bytes - bytes / 4, 1u << 20);
+	return MAX(bytes, KV_BYTES_MIN);
+}
+
+const char *core_directory(const struct core *c, enum disk_part part)
+{
+	const char *data = c->server.config.data_directory;
+
+	return part == DISK_DATA && data[0] ? data : c->server.dir.path;
 }
 
 static nsec_t store_now(void *ctx)
@@ -35,28 +62,78 @@ static struct store_config store_config_of(const struct config *c)
 static int open_kv(struct core *c, char *why, size_t why_size)
 {
 	const struct state_dir *dir = &c->server.dir;
-	uint64_t data = c->server.config.capacity;
-	int rc = data != 0 ? 0 : state_dir_fs_bytes(dir, &data);
+	const char *data_dir = core_directory(c, DISK_DATA);
+	uint64_t bytes = c->server.config.capacity;
+	struct statvfs fs;
+	int rc;
 
-	if (rc < 0) {
-		snprintf(why, why_size, "cannot measure the file system of %s: %s", dir->path, err_text(rc));
+	if (bytes == 0 && statvfs(data_dir, &fs) < 0) {
+		rc = -errno;
+		snprintf(why, why_size, "cannot measure the file system of %s: %s", data_dir, err_text(rc));
 		return rc;
 	}
-	rc = kv_open_lmdb_large(&c->kv, dir->below, kv_bytes(data));
-	if (rc < 0)
+	bytes = kv_bytes(bytes ? bytes : (uint64_t)fs.f_blocks * fs.f_frsize);
+	rc = kv_open_lmdb_large(&c->kv, dir->below, bytes);
+	if (rc == -ENOMEM)
+		snprintf(why, why_size, "cannot map %" PRIu64 " GiB for the index in %s: %s; raise the limit "
+		         "of the process's address space, or set a lower capacity in its configuration",
+		         bytes >> 30, dir->below, err_text(rc));
+	else if (rc < 0)
 		snprintf(why, why_size, "cannot open the index in %s: %s", dir->below, err_text(rc));
 	return rc;
 }
 
-static int open_parts(struct core *c, char *why, size_t why_size)
+static int refuse_format(const struct server *s, char *why, size_t why_size)
 {
-	int rc = open_kv(c, why, why_size);
+	snprintf(why, why_size, "%s holds a store already; to lose its data, empty the directory and format it "
+	         "again", s->dir.path);
+	return -EEXIST;
+}
 
+/* New labels would part a store from its data, whose disk may only not be mounted. */
+static int check_no_store(struct core *c, char *why, size_t why_size)
+{
+	uint64_t cluster;
+	server_id_t server;
+	int rc = kv_open_lmdb(&c->kv, c->server.dir.below, KV_BYTES_MIN);
+
+	if (rc < 0) {
+		snprintf(why, why_size, "cannot open the index in %s: %s", c->server.dir.below, err_text(rc));
+		return rc;
+	}
+	rc = store_owner(c->kv, &cluster, &server);
+	kv_close(c->kv);
+	c->kv = NULL;
+	return rc == -ENOENT ? 0 : refuse_format(&c->server, why, why_size);
+}
+
+static int take_data_dir(struct core *c, bool format, char *why, size_t why_size)
+{
+	int rc = format ? check_no_store(c, why, why_size) : 0;
+
+	if (rc == 0)
+		rc = data_dir_take(&c->server.config, format, why, why_size);
+	c->data_lock = MAX(rc, 0);
+	return MIN(rc, 0);
+}
+
+static int open_parts(struct core *c, bool format, char *why, size_t why_size)
+{
+	const char *data_dir = c->server.config.data_directory;
+	int rc = data_dir[0] ? take_data_dir(c, format, why, why_size) : 0;
+
+	if (rc == 0)
+		rc = open_kv(c, why, why_size);
 	if (rc < 0)
 		return rc;
 	rc = disk_uring_open(&c->disk, c->server.dir.path);
-	if (rc < 0)
+	if (rc < 0) {
 		snprintf(why, why_size, "cannot use io_uring in %s: %s", c->server.dir.path, err_text(rc));
+		return rc;
+	}
+	rc = data_dir[0] ? disk_uring_set_data_dir(c->disk, data_dir) : 0;
+	if (rc < 0)
+		snprintf(why, why_size, "cannot open %s: %s", data_dir, err_text(rc));
 	return rc;
 }
 
@@ -64,13 +141,12 @@ int core_format(struct server *s, char *why, size_t why_size)
 {
 	struct store_config store = store_config_of(&s->config);
 	struct core *c = (struct core *)s;
-	int rc = open_parts(c, why, why_size);
+	int rc = open_parts(c, true, why, why_size);
 
 	if (rc == 0) {
 		rc = store_format(c->disk, c->kv, s->config.cluster, s->config.id, &store);
 		if (rc == -EEXIST)
-			snprintf(why, why_size, "%s holds a store already; to lose its data, empty the "
-			         "directory and format it again", s->dir.path);
+			rc = refuse_format(s, why, why_size);
 		else if (rc < 0)
 			snprintf(why, why_size, "cannot format %s: %s", s->dir.path, err_text(rc));
 	}
@@ -87,7 +163,7 @@ int core_start(struct server *s, char *why, size_t why_size)
 {
 	struct store_config store = store_config_of(&s->config);
 	struct core *c = (struct core *)s;
-	int rc = open_parts(c, why, why_size);
+	int rc = open_parts(c, false, why, why_size);
 
 	if (rc < 0)
 		goto out_close;
@@ -124,4 +200,7 @@ void core_close(struct server *s)
 	if (c->kv != NULL)
 		kv_close(c->kv);
 	c->kv = NULL;
+	if (c->data_lock)
+		close(c->data_lock);
+	c->data_lock = 0;
 }

@@ -166,6 +166,25 @@ static void check_mount(struct parser *p)
 	config_wrong(p, "an access server needs mount, such as mount = /datastore, or nfs = yes");
 }
 
+static bool lies_in(const char *path, const char *dir)
+{
+	size_t len = strlen(dir);
+
+	while (len > 0 && dir[len - 1] == '/')
+		len--;
+	return strncmp(path, dir, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+/* Commands empty a server's directories, and must not meet one inside the other. */
+static void check_data_directory(struct parser *p)
+{
+	const char *own = p->c->directory, *data = p->c->data_directory;
+
+	if (data[0] && (lies_in(data, own) || lies_in(own, data)))
+		config_wrong(p, "data_directory %s and the server's directory %s may not be the same, or one "
+		             "inside the other: name a directory on another disk", data, own);
+}
+
 static void check_server(struct parser *p)
 {
 	struct config *c = p->c;
@@ -191,6 +210,8 @@ static void check_server(struct parser *p)
 	}
 	if (c->kind == SERVER_HINT)
 		check_http(p);
+	if (c->kind == SERVER_CORE)
+		check_data_directory(p);
 	config_check_limits(p);
 }
 

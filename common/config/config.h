@@ -98,6 +98,7 @@ struct config {
 	char listen[ADDR_TEXT_MAX];
 	char advertise[ADDR_TEXT_MAX]; /* what others dial: listen, unless it is given */
 	char directory[CONFIG_PATH_MAX];
+	char data_directory[CONFIG_PATH_MAX]; /* "": the data is in `directory` */
 	char mount[CONFIG_PATH_MAX];
 	char mount_options[64]; /* of ro,nosuid,nodev,noexec, each at most once */
 	bool mount_as_glusterfs; /* mount_type = fuse.glusterfs */

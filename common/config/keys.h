@@ -46,6 +46,7 @@
 	VALUE(memory, SIZE, ANY, 512 * CONFIG_MiB, .check = config_check_memory) \
 	/* --- core servers --- */ \
 	OWN(SERVER, machine, CORE, config_take_machine_name) \
+	OWN(SERVER, data_directory, CORE, config_take_data_directory) \
 	VALUE(capacity, SIZE, CORE, 0) /* 0: the size of the file system */ \
 	VALUE(journal, SIZE, CORE, 256 * CONFIG_MiB) \
 	VALUE(cache, SIZE, CORE, 128 * CONFIG_MiB, .check = config_check_cache) \

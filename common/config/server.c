@@ -186,6 +186,11 @@ int config_take_directory(struct parser *p, const char *value)
 	return server_path(p, "directory", value, p->c->directory);
 }
 
+int config_take_data_directory(struct parser *p, const char *value)
+{
+	return server_path(p, "data_directory", value, p->c->data_directory);
+}
+
 int config_take_mount(struct parser *p, const char *value)
 {
 	config_note_before(p, p->c->mount_before);

@@ -46,6 +46,15 @@ struct disk_req {
 	void *backend[9];       /* the backend's own */
 };
 
+/* A disk may be two file systems: one for the files whose names begin with "data", one for the others and
+ * for the owner's key-value store. */
+enum disk_part { DISK_MAIN, DISK_DATA, DISK_PARTS };
+
+static inline enum disk_part disk_part_of(const char *name)
+{
+	return strncmp(name, "data", strlen("data")) == 0 ? DISK_DATA : DISK_MAIN;
+}
+
 struct disk_range {
 	uint64_t off, len;
 };
@@ -63,8 +72,9 @@ struct disk_ops {
 	void (*close_file)(struct disk_file *f);
 	void (*submit)(struct disk *d, struct disk_req *req);
 	uint64_t (*free_bytes)(struct disk *d); /* of the file system beneath, less a margin if it needs one */
-	/* Only with `reserves_nothing`: for how many bytes of the file it has blocks. 0 when it is so full
-	 * that not even an overwrite is likely to work. */
+	uint64_t (*data_free_bytes)(struct disk *d); /* only with `data_apart`: the same of DISK_DATA */
+	/* Only if its part reserves nothing: for how many bytes of the file it has blocks. 0 when it is so
+	 * full that not even an overwrite is likely to work. */
 	uint64_t (*backed_bytes)(struct disk_file *f);
 	/* Afterwards done() is not called any more for anything submitted before, and the memory of those
 	 * requests may be freed. They may have taken effect or not, as after a crash. */
@@ -81,6 +91,8 @@ struct disk {
 	nsec_t era_began;
 	bool reserves_nothing;    /* resize() and allocate() take no blocks: only writes do */
 	bool in_place;            /* overwrites take no new blocks, so reserved space is a promise */
+	bool data_apart;          /* DISK_DATA is another file system; the two above are then of DISK_MAIN */
+	bool data_reserves_nothing; /* only with that */
 	unsigned starved;         /* writes that were refused, and are not complete */
 	struct disk_req *waiting; /* those of them that the backend does not have now */
 	unsigned waiting_n;
@@ -89,6 +101,17 @@ struct disk {
 
 /* The owner calls it after completions, and again at the time returned. */
 nsec_t disk_tick(struct disk *d, nsec_t now);
+
+/* These two are of the file system with the data, whether that is apart or not. */
+static inline uint64_t disk_data_free_bytes(struct disk *d)
+{
+	return d->data_apart ? d->ops->data_free_bytes(d) : d->ops->free_bytes(d);
+}
+
+static inline bool disk_data_reserves_nothing(const struct disk *d)
+{
+	return d->data_apart ? d->data_reserves_nothing : d->reserves_nothing;
+}
 
 static inline bool disk_starved(const struct disk *d)
 {

@@ -12,6 +12,14 @@
 
 /* `dir` must exist. -ENOENT, -EACCES, -ENOSYS (no io_uring), ... */
 MUST_CHECK int disk_uring_open(struct disk **out, const char *dir);
+/* From now on the files of DISK_DATA are opened in `dir`, which must exist. At most once. */
+MUST_CHECK int disk_uring_set_data_dir(struct disk *d, const char *dir);
+/* Whether the request whose age disk_oldest() has just given may be one for that part. */
+bool disk_uring_is_late(struct disk *d, enum disk_part part);
+/* Whether a write for that part waits for room. */
+bool disk_uring_is_starved(struct disk *d, enum disk_part part);
+/* Whether a request for that part has failed, but for lack of room. */
+bool disk_uring_has_failed(struct disk *d, enum disk_part part);
 /* Waits for what is in flight, without calling done(). Files must be closed. */
 void disk_uring_close(struct disk *d);
 /* Makes `name` a file of `bytes` zeros that were written, not only allocated: a sync after the first

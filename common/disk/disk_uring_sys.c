@@ -44,25 +44,34 @@ struct probe {
 	nsec_t took;               /* the one before */
 };
 
-struct disk_uring {
-	struct disk base;
-	struct io_uring ring;
+/* A directory, and the file system beneath it. */
+struct place {
 	int dir;
-	unsigned inflight;
-	unsigned queued;           /* in the submission queue, not yet handed over */
-	struct list nops, waiting;
-	uint64_t generation;       /* incremented by every abandon() */
 	enum file_system file_system;
 	uint64_t free_bytes;
 	bool tight;                /* most of the margin is gone */
 	nsec_t free_again;
 	struct probe any, durable;
+	unsigned pending[2];       /* as in struct disk, without those that wait for room */
+	bool failed;
+};
+
+struct disk_uring {
+	struct disk base;
+	struct io_uring ring;
+	struct place places[DISK_PARTS];
+	struct place *place[DISK_PARTS]; /* of each part; both are the first one without a data directory */
+	unsigned inflight;
+	unsigned queued;           /* in the submission queue, not yet handed over */
+	struct list nops, waiting;
+	uint64_t generation;       /* incremented by every abandon() */
 	struct blocks_job job;
 	struct io_meter meter;
 };
 
 struct disk_file {
 	struct disk_uring *disk;
+	struct place *place;
 	int fd;
 	int job_fd;                /* Linux tells each descriptor once that a sync failed: the job must not take
 	                              that from the requests */
@@ -119,7 +128,8 @@ static int resized(struct disk_file *f, uint64_t bytes, int rc)
 {
 	if (rc == 0)
 		f->bytes = MAX(f->bytes, bytes);
-	f->disk->free_again = 0;
+	for (unsigned i = 0; i < DISK_PARTS; i++) /* they may share a file system */
+		f->disk->places[i].free_again = 0;
 	return rc;
 }
 
@@ -147,22 +157,23 @@ static int uring_open_file(struct disk *base, const char *name, uint64_t bytes,
                            struct disk_file **out)
 {
 	struct disk_uring *d = self(base);
+	struct place *place = d->place[disk_part_of(name)];
 	struct disk_file *f;
 	struct stat st;
-	int rc, fd = open_at(d->dir, name);
+	int rc, fd = open_at(place->dir, name);
 
 	if (fd < 0)
 		return fd;
-	if (fstat(fd, &st) < 0 || fsync(d->dir) < 0) {
+	if (fstat(fd, &st) < 0 || fsync(place->dir) < 0) {
 		rc = -errno;
 		close(fd);
 		return rc;
 	}
 	f = mem_new(sizeof(*f));
-	*f = (struct disk_file){.disk = d, .fd = fd, .bytes = (uint64_t)st.st_size};
+	*f = (struct disk_file){.disk = d, .place = place, .fd = fd, .bytes = (uint64_t)st.st_size};
 	rc = uring_resize(f, bytes);
 	if (rc == 0)
-		rc = f->job_fd = open_at(d->dir, name);
+		rc = f->job_fd = open_at(place->dir, name);
 	if (rc < 0) {
 		close(fd);
 		mem_free(f);
@@ -192,7 +203,7 @@ static int fill(int fd, const void *zeros, uint64_t bytes)
 int disk_uring_fill(struct disk *base, const char *name, uint64_t bytes)
 {
 	struct iobuf *zeros = iobuf_new_reserve(FILL_BYTES);
-	int rc, fd = open_at(self(base)->dir, name);
+	int rc, fd = open_at(self(base)->place[disk_part_of(name)]->dir, name);
 
 	CHECK(bytes % FILL_BYTES == 0);
 	memset(zeros->data, 0, FILL_BYTES);
@@ -205,7 +216,7 @@ int disk_uring_fill(struct disk *base, const char *name, uint64_t bytes)
 
 bool disk_uring_has(struct disk *base, const char *name)
 {
-	return faccessat(self(base)->dir, name, F_OK, 0) == 0 || errno != ENOENT;
+	return faccessat(self(base)->place[disk_part_of(name)]->dir, name, F_OK, 0) == 0 || errno != ENOENT;
 }
 
 static uint64_t uring_size(struct disk_file *f)
@@ -221,9 +232,8 @@ static void uring_close_file(struct disk_file *f)
 }
 
 /* Called for every write that is admitted, so the answer is kept for a while. */
-static uint64_t uring_free_bytes(struct disk *base)
+static uint64_t free_bytes_of(struct place *d)
 {
-	struct disk_uring *d = self(base);
 	struct statvfs st;
 
 	nsec_t now = clock_boottime();
@@ -239,6 +249,16 @@ static uint64_t uring_free_bytes(struct disk *base)
 	return d->free_bytes;
 }
 
+static uint64_t uring_free_bytes(struct disk *base)
+{
+	return free_bytes_of(self(base)->place[DISK_MAIN]);
+}
+
+static uint64_t uring_data_free_bytes(struct disk *base)
+{
+	return free_bytes_of(self(base)->place[DISK_DATA]);
+}
+
 static uint64_t uring_backed_bytes(struct disk_file *f)
 {
 	const nsec_t now = clock_boottime();
@@ -248,8 +268,8 @@ static uint64_t uring_backed_bytes(struct disk_file *f)
 		f->backed_again = now + FREE_FOR;
 		f->backed = (uint64_t)st.st_blocks * 512;
 	}
-	(void)uring_free_bytes(&f->disk->base);
-	return f->disk->tight ? 0 : f->backed;
+	(void)free_bytes_of(f->place);
+	return f->place->tight ? 0 : f->backed;
 }
 
 /* --- requests --- */
@@ -308,7 +328,7 @@ static void probe_end(struct probe *p, const struct disk_req *r)
 	p->took = clock_boottime() - p->since;
 }
 
-static bool may_sleep(struct disk_uring *d, const struct disk_req *r)
+static bool may_sleep(struct place *d, const struct disk_req *r)
 {
 	nsec_t now;
 
@@ -358,7 +378,7 @@ static void prepare(struct io_uring_sqe *sqe, struct disk_req *r)
 		prepare_job(sqe, r);
 		break;
 	}
-	if (may_sleep(r->file->disk, r) || p->busy_since)
+	if (may_sleep(r->file->place, r) || p->busy_since)
 		io_uring_sqe_set_flags(sqe, IOSQE_ASYNC); /* a thread that may wait for the device */
 	io_uring_sqe_set_data(sqe, r);
 }
@@ -390,10 +410,12 @@ static void uring_submit(struct disk *base, struct disk_req *r)
 	pending(r)->moved = 0;
 	pending(r)->busy_since = 0;
 	pending(r)->submitted = r->op == DISK_NOP ? 0 : clock_boottime();
-	if (r->op == DISK_NOP)
+	if (r->op == DISK_NOP) {
 		list_push(&d->nops, r);
-	else
-		enqueue(d, r);
+		return;
+	}
+	r->file->place->pending[r->era]++;
+	enqueue(d, r);
 }
 
 static void hand_over(struct disk_uring *d)
@@ -493,6 +515,14 @@ static bool goes_on(struct disk_req *r, int res)
 	return now - p->busy_since < BUSY_MAX;
 }
 
+/* A read that fails is a bad page, and takes no disk out of service. Nor does a discard. */
+static bool is_fault(const struct disk_req *r)
+{
+	if (r->result == 0 || r->op == DISK_READ || r->op == DISK_DISCARD)
+		return false;
+	return r->op == DISK_SYNC || (r->result != -ENOSPC && r->result != -EDQUOT && r->result != -EFBIG);
+}
+
 static bool reap(struct disk_uring *d, bool tell)
 {
 	struct io_uring_cqe *cqe;
@@ -508,8 +538,8 @@ static bool reap(struct disk_uring *d, bool tell)
 	if (!r)
 		return true; /* from wake() */
 	mem_free(pending(r)->many);
-	probe_end(&d->any, r);
-	probe_end(&d->durable, r);
+	probe_end(&r->file->place->any, r);
+	probe_end(&r->file->place->durable, r);
 	if (is_job(r))
 		res = resized(r->file, r->op == DISK_RESIZE ? r->len : 0, blocks_job_end(&d->job));
 	if (!tell)
@@ -519,6 +549,8 @@ static bool reap(struct disk_uring *d, bool tell)
 		return true;
 	}
 	r->result = result_of(r, res);
+	r->file->place->pending[r->era]--;
+	r->file->place->failed |= is_fault(r);
 	if (r->op == DISK_READ || r->op == DISK_WRITE || r->op == DISK_SYNC)
 		io_meter_add(&d->meter,
 		             r->op == DISK_READ    ? IO_READ
@@ -532,6 +564,24 @@ static bool reap(struct disk_uring *d, bool tell)
 const struct io_meter *disk_uring_meter(struct disk *base)
 {
 	return &self(base)->meter;
+}
+
+bool disk_uring_is_late(struct disk *base, enum disk_part part)
+{
+	return self(base)->place[part]->pending[!base->era] > 0;
+}
+
+bool disk_uring_is_starved(struct disk *base, enum disk_part part)
+{
+	for (const struct disk_req *r = base->waiting; r; r = r->next_waiting)
+		if (r->file->place == self(base)->place[part])
+			return true;
+	return false;
+}
+
+bool disk_uring_has_failed(struct disk *base, enum disk_part part)
+{
+	return self(base)->place[part]->failed;
 }
 
 void disk_uring_poll(struct disk *base)
@@ -565,6 +615,8 @@ static void uring_abandon(struct disk *base)
 	d->nops = d->waiting = (struct list){0};
 	d->generation++;
 	disk_forget_pending(base);
+	for (unsigned i = 0; i < DISK_PARTS; i++)
+		d->places[i].pending[0] = d->places[i].pending[1] = 0;
 	while (d->queued)
 		hand_over(d);
 	while (d->inflight)
@@ -580,24 +632,32 @@ static const struct disk_ops ops = {
 	.close_file = uring_close_file,
 	.submit = uring_submit,
 	.free_bytes = uring_free_bytes,
+	.data_free_bytes = uring_data_free_bytes,
 	.backed_bytes = uring_backed_bytes,
 	.abandon = uring_abandon,
 };
 
+static int open_place(struct place *p, const char *dir)
+{
+	p->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (p->dir < 0)
+		return -errno;
+	p->file_system = file_system_of(p->dir);
+	return 0;
+}
+
 int disk_uring_open(struct disk **out, const char *dir)
 {
 	struct disk_uring *d = mem_new(sizeof(*d));
-	int rc;
+	struct place *place = &d->places[DISK_MAIN];
+	int rc = open_place(place, dir);
 
-	d->base.ops = &ops;
-	d->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (d->dir < 0) {
-		rc = -errno;
+	if (rc < 0)
 		goto out_free;
-	}
-	d->file_system = file_system_of(d->dir);
-	d->base.reserves_nothing = d->file_system == FILE_SYSTEM_ZFS;
-	d->base.in_place = d->file_system == FILE_SYSTEM_IN_PLACE;
+	d->base.ops = &ops;
+	d->place[DISK_MAIN] = d->place[DISK_DATA] = place;
+	d->base.reserves_nothing = place->file_system == FILE_SYSTEM_ZFS;
+	d->base.in_place = place->file_system == FILE_SYSTEM_IN_PLACE;
 	rc = io_uring_queue_init(DISK_URING_DEPTH_MAX, &d->ring, 0);
 	if (rc < 0)
 		goto out_dir;
@@ -605,10 +665,30 @@ int disk_uring_open(struct disk **out, const char *dir)
 	return 0;
 
 out_dir:
-	close(d->dir);
+	close(place->dir);
 out_free:
 	mem_free(d);
 	return rc;
+}
+
+int disk_uring_set_data_dir(struct disk *base, const char *dir)
+{
+	struct disk_uring *d = self(base);
+	struct place *data = &d->places[DISK_DATA];
+	struct stat st[DISK_PARTS];
+	int rc;
+
+	CHECK(d->place[DISK_DATA] != data);
+	rc = open_place(data, dir);
+	if (rc < 0)
+		return rc;
+	d->place[DISK_DATA] = data;
+	for (unsigned i = 0; i < DISK_PARTS; i++)
+		if (fstat(d->places[i].dir, &st[i]) < 0)
+			return -errno;
+	base->data_apart = st[DISK_MAIN].st_dev != st[DISK_DATA].st_dev;
+	base->data_reserves_nothing = data->file_system == FILE_SYSTEM_ZFS;
+	return 0;
 }
 
 void disk_uring_close(struct disk *base)
@@ -617,7 +697,9 @@ void disk_uring_close(struct disk *base)
 
 	uring_abandon(base);
 	io_uring_queue_exit(&d->ring);
-	close(d->dir);
+	if (d->place[DISK_DATA] != d->place[DISK_MAIN])
+		close(d->place[DISK_DATA]->dir);
+	close(d->place[DISK_MAIN]->dir);
 	mem_free(d);
 }
 

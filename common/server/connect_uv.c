@@ -384,6 +384,7 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.seen = s->seen,
 		.ledger = s->ledger,
 		.project = s->config.project,
+		.level_needed = s->config.data_directory[0] ? LEVEL_DATA_DIRECTORY : 0,
 		.hints = s->hints.list.n,
 	};
 

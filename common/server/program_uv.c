@@ -10,12 +10,13 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/program.h"
+#include "common/server/data_dir.h"
 #include "common/server/platform_sys.h"
 
 struct options {
 	const char *config;
 	const char *name;            /* the server's name in [machine], or NULL */
-	bool format;
+	bool format, move_index;
 };
 
 static int wrong_usage(const struct server_ops *ops, const char *what)
@@ -33,11 +34,14 @@ static int parse_options(const struct server_ops *ops, int argc, char **argv, st
 		{"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'},
 		{"format", no_argument, NULL, 'F'},
+		{"move-index", no_argument, NULL, 'M'},
 		{0},
 	};
 	int option;
 
 	if (!ops->format)
+		longs[ARRAY_LEN(longs) - 3] = (struct option){0};
+	if (!ops->move_index)
 		longs[ARRAY_LEN(longs) - 2] = (struct option){0};
 	while ((option = getopt_long(argc, argv, "c:n:hV", longs, NULL)) != -1) {
 		switch (option) {
@@ -49,6 +53,9 @@ static int parse_options(const struct server_ops *ops, int argc, char **argv, st
 			break;
 		case 'F':
 			o->format = true;
+			break;
+		case 'M':
+			o->move_index = true;
 			break;
 		case 'h':
 			fputs(ops->usage, stdout);
@@ -63,6 +70,8 @@ static int parse_options(const struct server_ops *ops, int argc, char **argv, st
 	}
 	if (optind < argc)
 		return wrong_usage(ops, "an argument too many");
+	if (o->format && o->move_index)
+		return wrong_usage(ops, "give either --format or --move-index");
 	return o->config || o->name ? -1 : wrong_usage(ops, "say which --config FILE to use");
 }
 
@@ -96,13 +105,21 @@ static void say_doubts(const struct config *c)
 		         "it", c->name, c->name_before);
 }
 
+/* A core server's two directories are checked first, so that nothing is made in one if the other is wrong. */
+static int take_directory(struct server *s, bool format, char *why, size_t why_size)
+{
+	const int rc = s->ops->kind == SERVER_CORE ? data_dir_check(&s->config, format, why, why_size) : 0;
+
+	return rc < 0 ? rc : state_dir_take(&s->dir, &s->config, s->ops->below, format, why, why_size);
+}
+
 static int format(struct server *s)
 {
 	char why[WHY_BYTES];
 	int rc;
 
 	say_doubts(&s->config);
-	rc = state_dir_take(&s->dir, &s->config, s->ops->below, true, why, sizeof(why));
+	rc = take_directory(s, true, why, sizeof(why));
 
 	if (rc == 0) {
 		rc = s->ops->format(s, why, sizeof(why));
@@ -117,7 +134,7 @@ static int run(struct server *s)
 	int status;
 
 	say_doubts(&s->config);
-	if (state_dir_take(&s->dir, &s->config, s->ops->below, false, why, sizeof(why)) < 0)
+	if (take_directory(s, false, why, sizeof(why)) < 0)
 		return fail(s, EXIT_FAILED, why);
 	s->identity = s->dir.identity;
 	status = server_run(s);
@@ -155,6 +172,10 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	status = ops->configured ? ops->configured(s) : -1;
 	if (status >= 0)
 		return status;
+	if (options.move_index && ops->move_index(&s->config, why, sizeof(why)) < 0)
+		return fail(s, EXIT_FAILED, why);
+	if (options.move_index)
+		return EXIT_STOPPED;
 	if (ops->kind != SERVER_ACCESS && platform_check_io_uring(why, sizeof(why)) < 0)
 		return fail(s, EXIT_FAILED, why);
 	raise_files_limit();

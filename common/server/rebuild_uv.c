@@ -14,6 +14,7 @@ static char *format_steps(const struct server *s)
 	const struct config *c = &s->config;
 	const char *which = s->config_path;
 	char command[WORD_BYTES] = "distcloud";
+	const bool two = c->data_directory[0];
 
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {
 		if (here->id != c->id)
@@ -23,9 +24,9 @@ static char *format_steps(const struct server *s)
 			snprintf(command, sizeof(command), "distcloud --config %s", s->config_path);
 	}
 	return mem_printf(
-		"move all files out of %s or mount a new disk there, run %s format %s, with TLS also %s "
+		"move all files out of %s%s%s or mount a new disk there, run %s format %s, with TLS also %s "
 		"cert issue %s, and start the server",
-		s->dir.path, command, which, command, which);
+		s->dir.path, two ? " and " : "", c->data_directory, command, which, command, which);
 }
 
 static bool is_configured(const struct config *c, server_id_t id)

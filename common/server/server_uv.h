@@ -7,6 +7,7 @@
  * keys_uv.c        its certificate and the cluster's trust: loaded, asked for, stored
  * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
+ * data_dir_sys.c   a core server's second directory, with its data
  * serving_sys.c    until when its side serves, for a command that gets no answer
  * rebuild_uv.c     what to do if that is damaged
  * backups_sys.c    its images of the catalog
@@ -69,6 +70,8 @@ struct server_ops {
 	/* --format, the directory being held. NULL: there is no such option. 0, or a negative errno
 	 * with a sentence in `why`. */
 	int (*format)(struct server *s, char *why, size_t why_size);
+	/* --move-index; no directory is held. Returns as format(). NULL: there is no such option. */
+	int (*move_index)(const struct config *c, char *why, size_t why_size);
 	/* The configuration is read, and nothing is touched yet. -1: go on; otherwise the exit status. May be
 	 * NULL. */
 	int (*configured)(struct server *s);

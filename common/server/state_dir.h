@@ -42,5 +42,5 @@ void state_dir_note_stop(const struct state_dir *d);
 bool state_dir_take_stop(const struct state_dir *d);
 /* Replaces a small file atomically and durably. */
 MUST_CHECK int state_dir_write(const char *dir, const char *name, const void *bytes, size_t len);
-/* Size of the file system it is on. */
-MUST_CHECK int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out);
+/* As mkdir -p. */
+MUST_CHECK int state_dir_make(const char *path);

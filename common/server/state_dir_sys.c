@@ -15,14 +15,12 @@
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define IDENTITY_BYTES 128
 #define PATH_BYTES (CONFIG_PATH_MAX + 32)
 
-/* As mkdir -p. */
-static int make_dirs(const char *path)
+int state_dir_make(const char *path)
 {
 	char part[sizeof(((struct state_dir *)0)->below)];
 	size_t len = strlen(path);
@@ -39,7 +37,7 @@ static int make_dirs(const char *path)
 
 static int find_dir(const char *path, bool make, char *why, size_t why_size)
 {
-	int rc = make ? make_dirs(path) : 0;
+	int rc = make ? state_dir_make(path) : 0;
 
 	if (rc < 0) {
 		snprintf(why, why_size, "cannot make the directory %s: %s", path, err_text(rc));
@@ -381,14 +379,4 @@ bool state_dir_take_stop(const struct state_dir *d)
 
 	snprintf(path, sizeof(path), "%s/stopped", d->path);
 	return unlink(path) == 0 && sync_dir(d->path) == 0;
-}
-
-int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out)
-{
-	struct statvfs fs;
-
-	if (statvfs(d->path, &fs) < 0)
-		return -errno;
-	*out = (uint64_t)fs.f_blocks * fs.f_frsize;
-	return 0;
 }

@@ -17,6 +17,7 @@
 #define HEARTBEAT_DEFAULT (200 * NSEC_MSEC)
 #define OPEN_RESEND (300 * NSEC_MSEC)
 #define UNANSWERED_MAX 2
+#define LOW_LEVELS_MAX 5 /* a new cluster answers with the oldest level for a moment */
 /* So many answers without a leader, and another hint server is asked. An election takes less. */
 #define LEADERLESS_MAX 4
 /* While readers wait: by then this hint server knows the next leader, or waits for it. */
@@ -86,6 +87,21 @@ static struct msg_heartbeat get_stats(struct session *s)
 }
 
 /* --- sending --- */
+
+static bool waits_for_level(const struct session *s)
+{
+	return s->env->levels.cluster < s->config.level_needed;
+}
+
+/* A heartbeat without a session registers nothing, and the leader's refusal has the cluster's level. */
+static int ask_level(struct session *s)
+{
+	struct msg m = {.type = MSG_TYPE_heartbeat, .dst = SERVER_LEADER, .id = s->open_id};
+
+	m.heartbeat.nonce = s->open_id;
+	s->unanswered++;
+	return session_send(s, &m, s->hint);
+}
 
 static int send_open(struct session *s)
 {
@@ -164,7 +180,10 @@ static void beat(struct session *s, nsec_t now)
 	if (s->unanswered >= UNANSWERED_MAX)
 		use_hint(s, (s->hint + 1) % n, now);
 	for (unsigned i = 0; rc == -ENOTCONN && i < n; i++) {
-		rc = s->id ? send_heartbeat(s, s->hint, false) : send_open(s);
+		if (s->id)
+			rc = send_heartbeat(s, s->hint, false);
+		else
+			rc = waits_for_level(s) ? ask_level(s) : send_open(s);
 		if (rc == -ENOTCONN)
 			use_hint(s, (s->hint + 1) % n, now);
 	}
@@ -499,12 +518,30 @@ static void learn_hints(struct session *s, struct span bytes)
 		s->told = list;
 }
 
+static void recv_level(struct session *s, const struct msg *m)
+{
+	if (m->heartbeat_reply.nonce != s->open_id || m->heartbeat_reply.status == STATUS_NOT_LEADER)
+		return;
+	levels_learn(&s->env->levels, m->level);
+	s->unanswered = 0;
+	s->low_levels += s->low_levels < LOW_LEVELS_MAX;
+	if (!waits_for_level(s))
+		beat(s, now_of(s));
+}
+
+bool session_lacks_level(const struct session *s)
+{
+	return waits_for_level(s) && s->low_levels == LOW_LEVELS_MAX;
+}
+
 static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 {
 	const struct msg_heartbeat_reply *r = &m->heartbeat_reply;
 	struct session_nonce n;
 	bool succeeds; /* another leader: calls may have been on their way to the last one */
 
+	if (s->open_id && waits_for_level(s))
+		recv_level(s, m);
 	if (!s->id || r->session != s->id)
 		return;
 	if (r->status == STATUS_NOT_LEADER) {

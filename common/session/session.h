@@ -42,6 +42,7 @@ struct session_config {
 	char machine[MACHINE_NAME_MAX]; /* core: name of its machine; "" if none */
 	project_t project;           /* access: the only one that it serves, ... */
 	char project_name[PROJECT_NAME_BYTES]; /* ... which has to have this name */
+	uint8_t level_needed;        /* it asks for no session while the cluster's level is lower */
 	unsigned hints;              /* hint servers, nearest first */
 	server_id_t hint[SESSION_HINTS_MAX];
 	nsec_t heartbeat;            /* default 200 ms */
@@ -131,6 +132,8 @@ struct catalog_seen session_seen(const struct session *s);
 void session_adopt(struct session *s, struct catalog_seen seen);
 /* OK, or why the server is fenced until the right catalog is back: OTHER_CATALOG, OLDER_CATALOG. */
 enum status session_refusal(const struct session *s);
+/* True if the leader keeps answering with a level below config.level_needed. */
+bool session_lacks_level(const struct session *s);
 /* The hint server in use, for messages to SERVER_LEADER that are not calls (recall_ack, ...). */
 server_id_t session_via(const struct session *s);
 

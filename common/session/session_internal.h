@@ -80,6 +80,7 @@ struct session {
 	nsec_t patient_until; /* no more distant one is used before this only because it connected first */
 	unsigned unanswered;  /* messages sent through it since it last passed on an answer */
 	unsigned leaderless;  /* ... and its own answers since then that there is no leader */
+	unsigned low_levels;  /* answers of the leader with a level below config.level_needed */
 	nsec_t next_probe;    /* of the nearest hint server, while another is in use */
 
 	nsec_t next_beat;     /* of heartbeats, or of op_session while opening */

@@ -391,6 +391,7 @@ TESTS = [
     *script("faults/other_catalog.py", full("other_catalog", 15)),
     *script("faults/accept_loss.py", full("accept_loss", 40)),
     *script("faults/unread_log.py", full("unread_log", 8)),
+    *script("faults/data_directory.py", quick("data_directory", 15, "P8")),
     *script("faults/starved.py", full("starved", 35, megabytes=900), needs="loop btrfs"),
     *script("faults/slow_link.py", full("slow_link", 50, megabytes=1900), needs="tun"),
     *script("faults/votes.py", full("votes", 80), needs="loop"),

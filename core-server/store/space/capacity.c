@@ -1,4 +1,7 @@
-/* How much can still be promised, by what the data file, the index and the file system have left. */
+/* How much can still be promised, by what the data file, the index and the file system have left.
+ *
+ * Data and index take from one file system, unless the data is apart (trap D2). Then each has its own free
+ * space, and giving back pages of the data file does not help the index. */
 #include "common/topology/capacity.h"
 #include "core-server/store/state.h"
 
@@ -7,7 +10,9 @@ static uint64_t owed(const struct store *s)
 {
 	const uint64_t bytes = (s->space.pages - s->space.holes.given.pages) * PAGE_BYTES;
 
-	return s->disk->reserves_nothing ? bytes - MIN(bytes, s->disk->ops->backed_bytes(s->data)) : 0;
+	if (!disk_data_reserves_nothing(s->disk))
+		return 0;
+	return bytes - MIN(bytes, s->disk->ops->backed_bytes(s->data));
 }
 
 /* The same of what the index holds in advance. */
@@ -24,7 +29,8 @@ static uint64_t owed_to_index(const struct store *s)
 
 uint64_t space_room(const struct store *s)
 {
-	const uint64_t left = s->disk->ops->free_bytes(s->disk), taken = owed(s) + owed_to_index(s);
+	const uint64_t left = disk_data_free_bytes(s->disk);
+	const uint64_t taken = owed(s) + (s->disk->data_apart ? 0 : owed_to_index(s));
 
 	return left - MIN(left, taken);
 }
@@ -34,7 +40,7 @@ static uint64_t pages_without_room(const struct store *s)
 {
 	const uint64_t taken = owed(s);
 
-	return taken ? DIV_UP(taken - MIN(taken, s->disk->ops->free_bytes(s->disk)), PAGE_BYTES) : 0;
+	return taken ? DIV_UP(taken - MIN(taken, disk_data_free_bytes(s->disk)), PAGE_BYTES) : 0;
 }
 
 /* Pages by which the data file can grow, including blocks that it gave back and can take again. */
@@ -82,7 +88,8 @@ uint64_t space_spare(const struct store *s)
 static uint64_t index_can_have(const struct store *s)
 {
 	const uint64_t held = kv_held(s->kv), unreserved = owed_to_index(s);
-	const uint64_t left = s->disk->ops->free_bytes(s->disk), room = left - MIN(left, owed(s));
+	const uint64_t left = s->disk->ops->free_bytes(s->disk);
+	const uint64_t room = left - MIN(left, s->disk->data_apart ? 0 : owed(s));
 
 	return held - unreserved + MIN(room, UINT64_MAX - held);
 }
@@ -126,6 +133,8 @@ uint64_t space_index_lacks(const struct store *s, uint64_t pages)
 	uint64_t need = space_index_need(s, pages * PAGE_BYTES), used, total;
 	const uint64_t has = index_can_have(s);
 
+	if (s->disk->data_apart)
+		return 0;
 	kv_space(s->kv, &used, &total);
 	if (total)
 		need = MIN(need, INDEX_USABLE(total));
@@ -136,14 +145,14 @@ bool space_index_spares(const struct store *s, uint64_t pages)
 {
 	const uint64_t need = space_index_need(s, (s->space.free + pages) * PAGE_BYTES);
 
-	return index_can_have(s) >= need + pages * PAGE_BYTES;
+	return s->disk->data_apart || index_can_have(s) >= need + pages * PAGE_BYTES;
 }
 
 /* --- the public side --- */
 
 void store_set_beside(struct store *s, uint64_t bytes)
 {
-	s->space.beside = DIV_UP(bytes, PAGE_BYTES);
+	s->space.beside = s->disk->data_apart ? 0 : DIV_UP(bytes, PAGE_BYTES);
 }
 
 /* Where the file system is the limit, its free space shows these pages already. */

@@ -56,7 +56,7 @@ static uint64_t step_pages(const struct store *s, uint64_t lacks)
 /* A file system that reserves nothing refuses nothing, either. */
 static bool has_room(const struct store *s, uint64_t pages)
 {
-	return !s->disk->reserves_nothing || pages <= space_room(s) / PAGE_BYTES;
+	return !disk_data_reserves_nothing(s->disk) || pages <= space_room(s) / PAGE_BYTES;
 }
 
 /* True if it got all. */

@@ -44,13 +44,10 @@ static void says(const char *part)
 
 Test(state_dir, is_made_by_format_alone)
 {
-	uint64_t bytes = 0;
-
 	cr_assert_eq(take(false), -ENOENT);
 	says("--format");
 	cr_assert_eq(take(true), 0, "%s", why);
 	cr_expect(access(dir.below, W_OK) == 0);
-	cr_expect(state_dir_fs_bytes(&dir, &bytes) == 0 && bytes > 0);
 	state_dir_leave(&dir);
 	cr_assert_eq(take(false), 0, "%s", why);
 }
