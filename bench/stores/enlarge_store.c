@@ -3,7 +3,8 @@
  * usage: enlarge_store DATA INDEX GIB INODE   that file, whose first block is stored, gets so many zeros
  *        enlarge_store DATA INDEX GIB         so much counts as used, but for scattered single pages
  *
- * With INODE, GIB is a power of two. A quarter more is free behind, in one piece. */
+ * A quarter more is free behind, in one piece. With --first-sums before the other words, only the first page of
+ * each page table gets its true checksum, which saves most of the time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -16,6 +17,8 @@
 #define GIB_PAGES (1u << 18)
 #define HOLE_EVERY 1500 /* pages: an hour of 300 guests at ten writes a second, on twelve disks of 5 TiB */
 #define BLOCKS_A_COMMIT 512
+
+static bool first_sums;
 
 static void need(bool ok, const char *what)
 {
@@ -35,7 +38,8 @@ static void put_block(struct kv *kv, const struct blk *b, uint64_t loc)
 
 		for (unsigned i = 0; i < LEAF_PAGES; i++) {
 			l.loc[i] = loc++;
-			l.sum[i] = page_sum(b->key.file, b->key.block, leaf * LEAF_PAGES + i, zeros);
+			if (i == 0 || !first_sums)
+				l.sum[i] = page_sum(b->key.file, b->key.block, leaf * LEAF_PAGES + i, zeros);
 		}
 		need(format_put_leaf(kv, &b->key, leaf, &l) == 0, "store a page table");
 	}
@@ -73,7 +77,7 @@ static void mark_used(struct kv *kv, uint64_t first, uint64_t pages, bool holes)
 	}
 }
 
-int main(int argc, char **argv)
+static int enlarge(int argc, char **argv)
 {
 	const uint64_t pages = argc == 4 || argc == 5 ? strtoull(argv[3], NULL, 10) * GIB_PAGES : 0;
 	const bool image = argc == 5;
@@ -82,7 +86,7 @@ int main(int argc, char **argv)
 	struct kv *kv;
 
 	if (pages == 0) {
-		fputs("usage: enlarge_store DATA INDEX GIB [INODE]\n", stderr);
+		fputs("usage: enlarge_store [--first-sums] DATA INDEX GIB [INODE]\n", stderr);
 		return 2;
 	}
 	need(stat(argv[1], &st) == 0, "find the data file");
@@ -95,4 +99,10 @@ int main(int argc, char **argv)
 	kv_close(kv);
 	need(truncate(argv[1], (off_t)((first + pages + pages / 4) * PAGE_BYTES)) == 0, "grow the data file");
 	return 0;
+}
+
+int main(int argc, char **argv)
+{
+	first_sums = argc > 1 && strcmp(argv[1], "--first-sums") == 0;
+	return enlarge(argc - first_sums, argv + first_sums);
 }

@@ -1,0 +1,1 @@
+"""Synthetic stores, and models of the disks under them."""
