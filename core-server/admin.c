@@ -2,6 +2,7 @@
  *
  *   stats         counters: what every server has, what this one did, its space and scrub
  *   space         bytes: total, free, granted, reserve
+ *   grow          {"start": true} makes the store large -> its size now and then, and whether that is "done"
  *   scrub         starts a full pass over the checksums
  *   scrub-stop    ends the present one
  *   scrub-report  how far it is, and the pages that wait for repair
@@ -89,6 +90,7 @@ void core_stats(struct server *s, json_t *o)
 	json_object_set_new(o, "replica", replica_json(c));
 	json_object_set_new(o, "space", space_json(c));
 	json_object_set_new(o, "scrub", scrub_json(c));
+	admin_put(o, "capacity_limit", store_capacity_limit(c->store));
 	admin_put(o, "start", store_start_counter(c->store));
 	admin_put(o, "journal", store_journal_position(c->store));
 	admin_put(o, "damaged_blocks", store_damaged(c->store));
@@ -168,6 +170,21 @@ static json_t *run_space(void *ctx, const json_t *args, enum status *status)
 {
 	(void)args, (void)status;
 	return space_json(ctx);
+}
+
+static json_t *run_grow(void *ctx, const json_t *args, enum status *status)
+{
+	struct core *c = ctx;
+	json_t *o = space_json(c);
+
+	(void)status;
+	if (json_is_true(json_object_get(args, "start")))
+		store_make_large(c->store);
+	admin_put(o, "total_grown", store_total_if_large(c->store));
+	admin_put(o, "capacity", c->server.config.capacity);
+	admin_put_bool(o, "large", c->large);
+	admin_put_bool(o, "done", c->large && !session_registers_again(c->server.session));
+	return o;
 }
 
 /* For `distcloud disk list`. A server that has a file of its own may have no name. */
@@ -250,4 +267,5 @@ const struct admin_verb core_verbs[CORE_VERBS] = {
 	{"inventory", run_inventory, 0},
 	{"scrub-stop", run_scrub_stop, 0},
 	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
+	{"grow", run_grow, LEVEL_LARGE_STORES},
 };

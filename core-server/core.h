@@ -2,6 +2,7 @@
  *
  * open_uv.c     key-value store, disk and block store: opened, formatted, closed
  * core_uv.c     session and replica, wired together; the end
+ * large.c       when the store may grow beyond 16 TiB
  * seen_uv.c     the file that remembers the catalog
  * notes_uv.c    the file with the maps and the incarnation
  * scrub_uv.c    the file with the scrub's record
@@ -35,6 +36,7 @@ struct core {
 	struct disk_uring_uv disk_loop;
 	struct store *store;
 	bool store_open;
+	bool never_served, large;  /* of large.c */
 
 	struct replica *replica;
 	struct seen_file seen;
@@ -70,8 +72,12 @@ void core_peer_up(struct server *s, server_id_t peer);
 void core_peer_down(struct server *s, server_id_t peer);
 void core_session_heard(struct server *s);
 
+/* --- large.c --- */
+void core_large_start(struct core *c);
+bool core_large_step(struct core *c); /* false: the replica has to wait for the store's format */
+
 /* --- admin.c --- */
-#define CORE_VERBS 9
+#define CORE_VERBS 10
 extern const struct admin_verb core_verbs[CORE_VERBS];
 void core_stats(struct server *s, json_t *o);
 void core_report(struct server *s, struct server_report *r);

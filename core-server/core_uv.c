@@ -114,7 +114,8 @@ void core_session_heard(struct server *s)
 	/* An answer from a new timeline counts once that is on the disk. */
 	if (seen_file_keep(&c->seen, session_seen(s->session)) || until < c->valid_until)
 		c->valid_until = until;
-	replica_set_session(c->replica, c->valid_until, c->complete_from);
+	if (core_large_step(c))
+		replica_set_session(c->replica, c->valid_until, c->complete_from);
 }
 
 /* --- the network --- */
@@ -151,6 +152,7 @@ static int serve(struct core *c, char *why, size_t why_size)
 		return rc;
 	c->server.seen = seen_file_open(&c->seen, &c->server, c->server.identity);
 	notes_file_open(&c->notes, &c->server);
+	core_large_start(c);
 	core_backups_start(&c->backups, &c->server);
 	c->replica = replica_new(&c->server.env, c->store, &config);
 	scrub_file_open(&c->scrub, &c->server, c->replica);

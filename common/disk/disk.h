@@ -61,8 +61,9 @@ struct disk_range {
 
 struct disk_ops {
 	/* Opens or creates `name` in the store's directory with at least `bytes` of size.
-	 * Synchronous; start-up only. */
+	 * Synchronous: for a start, and for rare events. */
 	int (*open_file)(struct disk *d, const char *name, uint64_t bytes, struct disk_file **out);
+	bool (*has_file)(struct disk *d, const char *name); /* true also if that cannot be found out */
 	/* Grows, and syncs the new size. -ENOSPC, -EDQUOT, -EFBIG: no room; other errors are final, as for a
 	 * sync. */
 	int (*resize)(struct disk_file *f, uint64_t bytes);

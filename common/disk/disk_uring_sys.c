@@ -626,6 +626,7 @@ static void uring_abandon(struct disk *base)
 
 static const struct disk_ops ops = {
 	.open_file = uring_open_file,
+	.has_file = disk_uring_has,
 	.resize = uring_resize,
 	.allocate = uring_allocate,
 	.size = uring_size,

@@ -542,6 +542,8 @@ static int lmdb_open_image(struct kv *kv, const char *path, struct kv **out)
 	int rc = mdb_env_create(&l->env);
 
 	l->base.ops = kv->ops;
+	if (rc == 0) /* LMDB then maps only what is in use: a rescue opens many large stores */
+		rc = mdb_env_set_mapsize(l->env, 1);
 	if (rc == 0)
 		rc = mdb_env_open(l->env, path, MDB_NOSUBDIR | MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS, 0);
 	if (rc == 0)

@@ -111,7 +111,7 @@ static int send_open(struct session *s)
 	struct msg m = {
 		.type = MSG_TYPE_op_session,
 		.dst = SERVER_LEADER,
-		.id = s->open_id,
+		.id = s->id ? s->again_id : s->open_id,
 		.op_session = {
 			.slot = 0xffff,
 			.seq = s->open_seq,
@@ -589,6 +589,8 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 	extend(s, r, m->src, n.sent);
 	tell(s, r);
 	name_machine(s);
+	if (s->id && s->again_id)
+		(void)send_open(s);
 	session_keep(s);
 }
 
@@ -603,6 +605,8 @@ bool session_recv(struct session *s, const struct msg *m)
 		if (s->open_id && m->id == s->open_id) {
 			levels_learn(&s->env->levels, m->level);
 			recv_opened(s, m);
+		} else if (m->id == s->again_id && m->r_session.status == STATUS_OK) {
+			s->again_id = 0;
 		}
 	} else if ((m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) ||
 	           m->type == MSG_TYPE_r_share || m->type == MSG_TYPE_r_loan ||
@@ -622,6 +626,17 @@ bool session_recv(struct session *s, const struct msg *m)
 }
 
 /* --- what others ask --- */
+
+void session_register_again(struct session *s)
+{
+	CHECK(s->config.kind == SERVER_CORE);
+	s->again_id = s->next_id++;
+}
+
+bool session_registers_again(const struct session *s)
+{
+	return s->again_id != 0;
+}
 
 session_id_t session_id(const struct session *s)
 {

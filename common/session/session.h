@@ -83,6 +83,10 @@ void session_free(struct session *s);
  * until answered (NOT_LEADER is no answer). type and fields of *request are given; session, slot
  * and seq are filled in. Past SESSION_WAITING_MAX waiting calls the reply is r_status BUSY. */
 void session_call(struct session *s, struct session_call *c, const struct msg *request);
+/* A core server's capacity has changed: the registration is repeated until it is answered, and the session
+ * stays as it is. */
+void session_register_again(struct session *s);
+bool session_registers_again(const struct session *s);
 /* Calls are held back while may_go() is false, because something that they refer to is still on its way. It
  * is asked when a call is made, and by session_calls_go(). */
 void session_set_gate(struct session *s, bool (*may_go)(void *ctx, const struct msg *request), void *ctx);

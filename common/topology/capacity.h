@@ -6,6 +6,7 @@
 #include "common/base/base.h"
 
 #define CAPACITY_MAX ((uint64_t)16 << 40)      /* less a few pages: the store numbers them with 32 bits */
+#define CAPACITY_LARGE_MAX ((uint64_t)128 << 40) /* the same, once the store has been made large */
 #define CAPACITY_PROMISED ((uint64_t)64 << 20) /* the most of capacity_promised() */
 
 /* An access server asks each core server that it writes to for this much in advance. It is less below 8 GiB,

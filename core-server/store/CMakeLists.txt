@@ -1,5 +1,5 @@
 dc_library(dc_store store.c
-	engine/engine.c
+	engine/data.c engine/engine.c
 	format/format.c format/grains.c format/record.c
 	journal/journal.c
 	space/bitmap.c space/capacity.c space/grow.c space/holes.c space/reuse.c space/runs.c space/space.c

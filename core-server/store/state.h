@@ -4,6 +4,7 @@
 
 #include "common/base/mem.h"
 #include "core-server/store/checkpoint/checkpoint.h"
+#include "core-server/store/engine/data.h"
 #include "core-server/store/engine/engine.h"
 #include "core-server/store/index/index.h"
 #include "core-server/store/journal/journal.h"
@@ -24,6 +25,7 @@ struct store {
 	int failed;                /* final */
 	char why[256];
 	struct engine engine;
+	struct data_files data;
 
 	struct journal journal;
 	struct space space;
@@ -33,7 +35,6 @@ struct store {
 	struct writes writes;
 
 	/* Of open/: */
-	struct disk_file *data;
 	uint64_t start;
 	bool serving;
 	struct early early;

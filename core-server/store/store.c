@@ -25,6 +25,7 @@ static struct store_config defaults(const struct store_config *c)
 	d.window_bytes = d.window_bytes ? d.window_bytes : WINDOW_DEFAULT;
 	d.commit_tables = d.commit_tables ? MAX(d.commit_tables, 2) : COMMIT_TABLES_DEFAULT;
 	d.remove_commits = d.remove_commits ? d.remove_commits : REMOVE_COMMITS_DEFAULT;
+	d.file_pages = d.file_pages ? MIN(d.file_pages, DATA_FILE_PAGES) : DATA_FILE_PAGES;
 	return d;
 }
 
@@ -114,8 +115,7 @@ void store_close(struct store *s)
 	index_free(s);
 	space_fini(s);
 	journal_close(s);
-	if (s->data)
-		s->disk->ops->close_file(s->data);
+	data_close(s);
 	mem_free(s);
 }
 

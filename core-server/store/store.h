@@ -41,6 +41,8 @@ struct store_config {
 	uint32_t commit_tables;     /* page tables changed in one transaction of the index; default 512 */
 	uint32_t remove_commits;    /* after so many for deleted files a checkpoint leaves the rest of them to
 	                               the next one; default 128 */
+	uint32_t file_pages;        /* of each data file, the same for all of a store's life; default and most:
+	                               16 TiB, less three pages */
 	bool read_only;             /* for a rescue: see store_open() */
 	nsec_t (*now)(void *ctx);
 	void *ctx;
@@ -276,6 +278,13 @@ struct store_space {
 	uint64_t reserve;
 };
 void store_get_space(struct store *s, struct store_space *out);
+/* The most bytes that the store's format allows, but for a few pages: 16 TiB, or 128 TiB once it is large. */
+uint64_t store_capacity_limit(const struct store *s);
+bool store_is_large(const struct store *s);
+/* Raises the format in the background, until store_is_large(). There is no way back, and 0.4.0 then refuses the
+ * store: only from LEVEL_LARGE_STORES on. */
+void store_make_large(struct store *s);
+uint64_t store_total_if_large(const struct store *s); /* what store_space.total is then */
 /* Other files of the server take so much of data_bytes_max. What was promised stays so. */
 void store_set_beside(struct store *s, uint64_t bytes);
 /* Promises up to `want` bytes: returns what it gives, 0 when full. It blocks if the store's files have to grow

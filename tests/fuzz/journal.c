@@ -13,6 +13,7 @@
 
 #define JOURNAL_BYTES (1u << 20)
 #define DISK_BYTES (16u << 20)
+#define FILE_PAGES 40 /* of each data file */
 #define RECORDS_MAX 64
 #define EDIT_BYTES 6
 
@@ -82,9 +83,13 @@ static void make_journal(struct rig *g)
 
 	memset(data, 7, sizeof(data));
 	CHECK(rig_open(g) == 0);
+	store_make_large(g->store);
+	rig_run(g);
 	for (uint64_t n = 1; n < 6; n++)
 		CHECK(rig_write_sync(g, n % 3 + 1, n / 3, (uint32_t)n * 1000, data, 5000, n) == 0);
 	CHECK(rig_write_sync(g, 1, 4, 0, data, sizeof(data), 7) == 0);
+	for (uint64_t block = 5; block < 7; block++) /* up to the border of a data file, and over it */
+		CHECK(rig_write_sync(g, 2, block, 0, data, sizeof(data), 7) == 0);
 	CHECK(rig_write_sync(g, 1, 0, 4096, NULL, 8192, 8) == 0);
 	CHECK(rig_do(g, &file) == 0);
 	CHECK(rig_do(g, &gone) == 0);
@@ -156,7 +161,7 @@ static void serve(struct rig *g)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct store_config config = {.journal_bytes = JOURNAL_BYTES};
+	static const struct store_config config = {.journal_bytes = JOURNAL_BYTES, .file_pages = FILE_PAGES};
 	struct rig g;
 	int rc;
 

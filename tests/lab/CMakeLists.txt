@@ -4,6 +4,8 @@ add_subdirectory(nfs)
 # Everything a stranger may send, to servers that a sanitizer watches.
 dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/faults/hostile.c LIBS dc_wire)
 
+dc_executable(mark_used large/mark_used.c LIBS dc_store dc_kv_lmdb)
+
 add_library(page_size MODULE faults/page_size_sys.c)
 target_link_libraries(page_size PRIVATE dc_flags)
 set_target_properties(page_size PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

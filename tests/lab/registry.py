@@ -36,6 +36,7 @@ TESTS = [
                  "{bin}/sim --soak {seconds} --scenario nbd"),
     soak_program("store", "power cuts of one disk, at any of its operations", "{bin}/store_crash {seed} 1000"),
     soak_program("store-starved", "... while its file system refuses writes", "{bin}/store_crash {seed} 1000 0 starve"),
+    soak_program("store-large", "... in several data files", "{bin}/store_crash {seed} 1000 0 snapshots large"),
     soak_program("store-snapshots", "... with snapshots, on a full disk", "{bin}/store_crash {seed} 1000 0 snapshots full"),
 
     *script("posix/posix_random.py",
@@ -157,6 +158,10 @@ TESTS = [
     *script("operations/why.py", full("why", 55), needs="qemu-system-x86_64"),
     *script("operations/listings.py", quick("listings", 30, "listings", megabytes=400), needs="nft"),
     *script("operations/inventory.py", quick("inventory", 20, "inventory")),
+    *script("large/disk_grow.py",
+            quick("disk_grow", 20, "large", words="previous", megabytes=300),
+            full("disk_grow_b19c7470", 20, words="b19c7470", megabytes=300, release="b19c7470"), needs="loop mkfs.xfs"),
+    *script("large/large_store.py", full("large_store", 55, megabytes=3000), needs="loop"),
     *script("operations/waits.py", full("waits", 25)),
     *script("operations/space.py", quick("space", 30, "P8")),
 

@@ -31,5 +31,6 @@ enum store_bug {
 	STORE_BUG_CLONE_FILLS,     /* S20: the rest of an inherited page is filled with zeros */
 	STORE_BUG_UNSTAMPED_TAKEN, /* S23: a stamped block takes a change without stamps */
 	STORE_BUG_FORMAT_STAYS,    /* stamped records are written into a store that 0.2.0 would open */
+	STORE_BUG_ONE_FILE_SYNCED, /* P1: a sync leaves out the further data files */
 	STORE_BUG_ZEROS_WAIT,      /* B7: zeros in a part of a page wait until a full disk has space */
 };

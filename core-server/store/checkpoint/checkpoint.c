@@ -53,7 +53,7 @@ struct checkpoint {
 	size_t items_n, items_max, next;
 	unsigned writing;
 	struct home_write writes[WRITES_MAX];
-	struct disk_req sync;
+	struct data_sync sync;
 	bool wrote;
 	bool syncing;
 	struct index_cursor cursor;
@@ -211,8 +211,7 @@ static void write_home(struct checkpoint *c, struct home_write *w)
 	c->writing++;
 	c->wrote = true;
 	c->next += n;
-	store_io(s, &w->io, DISK_WRITE, s->data, it->loc * PAGE_BYTES, mem, n * PAGE_BYTES,
-	         on_home_written);
+	data_io(s, &w->io, DISK_WRITE, it->loc, mem, n * PAGE_BYTES, on_home_written);
 }
 
 static void on_home_synced(struct disk_req *io)
@@ -260,7 +259,6 @@ static int save_start(struct store *s)
 		return rc;
 	sb.seq = s->journal.cut_seq;
 	sb.head = s->journal.cut_head;
-	sb.data_bytes = s->space.pages * PAGE_BYTES;
 	rc = holes_save(s);
 	return rc < 0 ? rc : format_put_super(s->kv, &sb);
 }
@@ -315,6 +313,8 @@ static void raise_format(struct store *s)
 		return;
 	}
 	sb.raised = true;
+	sb.large |= s->checkpoints.large_wanted;
+	s->checkpoints.large_written = sb.large;
 	rc = format_put_super(s->kv, &sb);
 	if (rc < 0) {
 		kv_abort(s->kv);
@@ -330,11 +330,14 @@ static bool raise_step(struct store *s)
 {
 	const struct checkpoint *c = s->checkpoints.running;
 
-	if (s->checkpoints.raise == RAISE_WANTED && !kv_committing(s->kv) && !(c && c->phase == PHASE_COMMIT))
+	if (s->checkpoints.raise == RAISE_WANTED && s->serving && !kv_committing(s->kv) &&
+	    !(c && c->phase == PHASE_COMMIT))
 		raise_format(s);
 	if (s->checkpoints.raise != RAISE_WRITTEN)
 		return false;
-	s->checkpoints.raise = RAISE_DONE;
+	if (s->checkpoints.large_written)
+		space_allow_large(s);
+	s->checkpoints.raise = s->checkpoints.large_wanted && !store_is_large(s) ? RAISE_WANTED : RAISE_DONE;
 	return true;
 }
 
@@ -349,6 +352,18 @@ bool checkpoint_raise_format(struct store *s)
 		store_kick(s);
 	}
 	return s->checkpoints.raise == RAISE_DONE;
+}
+
+void store_make_large(struct store *s)
+{
+	struct checkpoints *all = &s->checkpoints;
+
+	if (store_is_large(s) || all->large_wanted)
+		return;
+	all->large_wanted = true;
+	if (all->raise != RAISE_WRITING && all->raise != RAISE_WRITTEN) /* otherwise raise_step() goes on */
+		all->raise = RAISE_WANTED;
+	store_kick(s);
 }
 
 /* --- finish --- */
@@ -445,7 +460,7 @@ static void advance(struct store *s)
 	}
 	if (c->phase == PHASE_SYNC && !c->syncing) {
 		c->syncing = true;
-		store_io(s, &c->sync, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
+		data_sync(s, &c->sync, on_home_synced);
 	}
 	/* The kv is busy while the index grows. */
 	if (c->phase == PHASE_INDEX && !c->indexed && !kv_committing(s->kv) &&

@@ -9,6 +9,8 @@ struct checkpoints {
 	uint64_t ended;
 	uint64_t complete;         /* ... and left nothing of deleted files for the next one */
 	enum raise { RAISE_UNKNOWN, RAISE_WANTED, RAISE_WRITING, RAISE_WRITTEN, RAISE_DONE } raise;
+	bool large_wanted;         /* it is to be raised to a large store's, */
+	bool large_written;        /* ... and the last transaction for the format did that */
 };
 
 struct pace {

@@ -5,21 +5,23 @@
  *
  *   S                      superblock: magic, format, cluster, server, salt, start counter, size of
  *                          the journal, checkpointed position (sequence number, offset),
- *                          bytes of the data file
+ *                          bytes of the data files
  *   F file                 seal, closed, map, flags (1 complete, 2 damaged, 4 tidy), exceptions n, n x block
  *   B file block           epoch, n, closed, shift, flags (2 damaged, 8 stamped, 16 clone, 32 partial),
  *                          present pages; if stamped: retained pages, a bit for each leaf that has stamps
  *   L file block leaf(1)   present bits, sum per present page, runs (u32 location, u8 pages) covering
  *                          the present pages in order. With stamps: a run of no pages, then runs (u64 stamp,
- *                          u8 pages) covering all pages
+ *                          u8 pages) covering all pages. In a further data file a run has 128 added to its
+ *                          pages, and the u8 number of that file follows
  *   R file block leaf(1) keep   pages that are retained up to that epoch, as in L; STAMP_ABSENT: no such page
  *   P file                 its pins: the epoch of their sender, flags (16 clone), the list as it was sent
  *   T                      retained pages of all files
  *   N file                 epoch, n, map: what all replicas have (store_req.all)
  *   D file                 the file is deleted; some of its other records are still to be removed
  *   G group                bit per file that was deleted here, for DELETED_GROUP ids in a row; from level 27 on
- *   A chunk                bit per page of the data file that L and R records refer to
- *   H                      free pages of the data file that may have no blocks: runs (u32 location, u32 pages)
+ *   A chunk                bit per page of the data files, counted in a row, that L and R records refer to
+ *   H                      free pages of the data file that may have no blocks: runs (u32 location, u32 pages).
+ *                          One of no pages has the number of the data file of those behind it, at first 0
  *
  * A value that fails its sum is damage: ERR_CORRUPT here, a damaged block or file above. */
 #include "core-server/store/format/format.h"
@@ -33,6 +35,8 @@
 #define SUPER_MAGIC 0x65726f7473646364ull /* "dcdstore" */
 #define FORMAT_VERSION 1
 #define FORMAT_RAISED 2 /* it may have stamps, pins and intent logs, which 0.2.0 would misread */
+#define FORMAT_LARGE 3  /* ... and places in further data files, which 0.4.0 would misread */
+#define RUN_HAS_FILE 128
 #define FLAG_COMPLETE 1
 #define FLAG_DAMAGED 2
 #define FLAG_TIDY 4
@@ -41,7 +45,7 @@
 #define FLAG_PARTIAL 32
 #define STORED_LOST (UINT32_MAX - 1) /* LOC_LOST in a table */
 #define DELETED_GROUP 1024
-#define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 5) + 5 + LEAF_PAGES * 9 + 8)
+#define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 6) + 5 + LEAF_PAGES * 9 + 8)
 
 struct key {
 	uint8_t b[26];
@@ -121,9 +125,10 @@ int format_get_super(struct kv *kv, struct superblock *out)
 	if (cursor_u64(&c) != SUPER_MAGIC)
 		return ERR_CORRUPT;
 	format = cursor_u32(&c);
-	if (format != FORMAT_VERSION && format != FORMAT_RAISED)
+	if (format < FORMAT_VERSION || format > FORMAT_LARGE)
 		return ERR_VERSION;
-	out->raised = format == FORMAT_RAISED;
+	out->raised = format >= FORMAT_RAISED;
+	out->large = format == FORMAT_LARGE;
 	out->cluster = cursor_u64(&c);
 	out->server = cursor_u32(&c);
 	out->salt = cursor_u64(&c);
@@ -141,7 +146,7 @@ int format_put_super(struct kv *kv, const struct superblock *sb)
 	uint8_t v[80];
 
 	put_u64le(v, SUPER_MAGIC);
-	put_u32le(v + 8, sb->raised ? FORMAT_RAISED : FORMAT_VERSION);
+	put_u32le(v + 8, sb->large ? FORMAT_LARGE : sb->raised ? FORMAT_RAISED : FORMAT_VERSION);
 	put_u64le(v + 12, sb->cluster);
 	put_u32le(v + 20, sb->server);
 	put_u64le(v + 24, sb->salt);
@@ -375,8 +380,16 @@ static int get_table(struct kv *kv, const struct key *k, struct leaf *out)
 		uint64_t loc = cursor_u32(&c);
 		unsigned n = cursor_u8(&c);
 
-		if (loc == STORED_LOST)
+		if (n & RUN_HAS_FILE) {
+			loc = loc_make(cursor_u8(&c), (uint32_t)loc);
+			n -= RUN_HAS_FILE;
+			c.bad |= n == 0 || !loc_in_further_file(loc, n);
+		} else if (loc == STORED_LOST) {
 			loc = LOC_LOST;
+			c.bad |= n > 1;
+		} else {
+			c.bad |= loc + n > DATA_FILE_PAGES;
+		}
 		if (!n)
 			take_stamps(&c, out->stamp);
 		for (; n; n--, page++) {
@@ -405,6 +418,18 @@ static uint8_t *put_stamps(uint8_t *q, const uint64_t *stamp)
 		q[-1]++;
 	}
 	return q;
+}
+
+/* A run that has no pages yet: they are counted in q[4]. */
+static uint8_t *put_run(uint8_t *q, uint64_t loc)
+{
+	const bool further = loc != LOC_LOST && loc_file(loc) > 0;
+
+	put_u32le(q, loc == LOC_LOST ? STORED_LOST : (uint32_t)loc);
+	q[4] = further ? RUN_HAS_FILE : 0;
+	if (further)
+		q[5] = (uint8_t)loc_file(loc);
+	return q + 5 + further;
 }
 
 static int del(struct kv *kv, const struct key *k)
@@ -437,9 +462,7 @@ static int put_table(struct kv *kv, const struct key *k, const struct leaf *l, c
 			continue;
 		if (!runs || l->loc[p] != next) {
 			runs = q;
-			put_u32le(runs, l->loc[p] == LOC_LOST ? STORED_LOST : (uint32_t)l->loc[p]);
-			runs[4] = 0;
-			q += 5;
+			q = put_run(q, l->loc[p]);
 		}
 		runs[4]++;
 		next = l->loc[p] + 1;
@@ -584,27 +607,43 @@ int format_get_holes(struct kv *kv, struct grains *out)
 {
 	struct key k = make_key('H', 0, 0, 0);
 	struct cursor c;
+	uint32_t file = 0;
 	int rc = get_value(kv, &k, &c);
 
 	while (rc == 0 && c.left && !c.bad) {
-		uint64_t loc = cursor_u32(&c);
+		const uint32_t first = cursor_u32(&c), pages = cursor_u32(&c);
 
-		grains_add(out, loc, cursor_u32(&c));
+		c.bad |= pages ? (uint64_t)first + pages > DATA_FILE_PAGES : first >= DATA_FILES_MAX;
+		if (pages)
+			grains_add(out, loc_make(file, first), pages);
+		else
+			file = first;
 	}
 	return rc == 0 && c.bad ? ERR_CORRUPT : rc;
+}
+
+static uint8_t *put_hole(uint8_t *q, uint32_t first, uint64_t pages)
+{
+	put_u32le(q, first);
+	put_u32le(q + 4, (uint32_t)pages);
+	return q + 8;
 }
 
 int format_put_holes(struct kv *kv, const struct grains *g)
 {
 	struct key k = make_key('H', 0, 0, 0);
-	uint8_t *v = mem_new(g->n * 8 + 8);
+	uint8_t *v = mem_new(g->n * 16 + 8), *q = v;
+	uint32_t file = 0;
 	int rc;
 
 	for (size_t i = 0; i < g->n; i++) {
-		put_u32le(v + i * 8, (uint32_t)g->v[i].loc);
-		put_u32le(v + i * 8 + 4, (uint32_t)g->v[i].pages);
+		if (loc_file(g->v[i].loc) != file) {
+			file = loc_file(g->v[i].loc);
+			q = put_hole(q, file, 0);
+		}
+		q = put_hole(q, (uint32_t)g->v[i].loc, g->v[i].pages);
 	}
-	rc = put_value(kv, &k, v, g->n * 8);
+	rc = put_value(kv, &k, v, (size_t)(q - v));
 	mem_free(v);
 	return rc;
 }

@@ -11,6 +11,7 @@ struct superblock {
 	uint64_t seq, head;    /* checkpointed: replay begins here */
 	uint64_t data_bytes;   /* size of the data file then, at least */
 	bool raised;           /* it may have intent logs, stamps and pins */
+	bool large;            /* ... and further data files */
 };
 MUST_CHECK int format_get_super(struct kv *kv, struct superblock *out);
 MUST_CHECK int format_put_super(struct kv *kv, const struct superblock *sb);

@@ -10,6 +10,7 @@
  *   change: u8 op | u8 flags (1 repairs, 2 stamped, 4 clone, 8 step, 16 partial) | u8 block shift
  *           u64 file | u64 block | version | u64 closed | u64 seal | u64 map
  *           u16 runs | runs (u16 first, u16 pages, u8 kind, u32 location; RETAIN, MEND, PRUNE: u64 keep)
+ *             in a further data file the kind has 128 added, and that file's u8 number follows the location
  *           u64 sum per data page
  *           stamped, and no WRITE: (u32 pages, u64 stamp) until all pages of the runs have one
  *           FILE: u64 seal, closed, map, u8 flags (1 complete, 2 tidy), u32 n, n x u64
@@ -34,6 +35,7 @@
 #define RECORD_VERSION 1
 #define CHANGE_BYTES (1 + 1 + 1 + 8 + 8 + 16 + 8 + 8 + 8 + 2)
 #define RUN_BYTES 9
+#define KIND_HAS_FILE 128
 #define FILE_BYTES (8 + 8 + 8 + 1 + 4)
 #define FOOTPRINT_BYTES 25
 #define SAME_STAMPS_BYTES 12
@@ -65,6 +67,8 @@ size_t record_change_bytes(const struct change *c)
 	const size_t run_bytes = RUN_BYTES + (is_of_history(c->op) ? 8u : 0u);
 	size_t bytes = CHANGE_BYTES + c->runs_n * run_bytes + (size_t)c->data_pages * 8;
 
+	for (unsigned i = 0; i < c->runs_n; i++)
+		bytes += loc_file(c->runs[i].loc) > 0;
 	for (size_t at = 0, n = stamps_listed(c); at < n; at += same_stamps(c, at, n))
 		bytes += SAME_STAMPS_BYTES;
 	if (c->op == STORE_PINS)
@@ -98,6 +102,16 @@ static uint8_t *put_pins(uint8_t *p, const struct store_pins *pins)
 	return p + pins->list.len;
 }
 
+static uint8_t *put_run(uint8_t *p, const struct run *r)
+{
+	const uint8_t file = (uint8_t)loc_file(r->loc);
+
+	put_u16le(p, r->first);
+	put_u16le(p + 2, r->pages);
+	p = put32(put8(p + 4, (uint8_t)(r->kind | (file ? KIND_HAS_FILE : 0))), (uint32_t)r->loc);
+	return file ? put8(p, file) : p;
+}
+
 uint8_t *record_put_change(uint8_t *p, const struct change *c)
 {
 	p = put8(p, (uint8_t)c->op);
@@ -114,10 +128,7 @@ uint8_t *record_put_change(uint8_t *p, const struct change *c)
 	put_u16le(p, (uint16_t)c->runs_n);
 	p += 2;
 	for (unsigned i = 0; i < c->runs_n; i++) {
-		put_u16le(p, c->runs[i].first);
-		put_u16le(p + 2, c->runs[i].pages);
-		p[4] = (uint8_t)c->runs[i].kind;
-		p = put32(p + 5, (uint32_t)c->runs[i].loc);
+		p = put_run(p, &c->runs[i]);
 		if (is_of_history(c->op))
 			p = put64(p, c->runs[i].keep);
 	}
@@ -175,6 +186,11 @@ static bool take_runs(struct cursor *c, struct change *out)
 		r->pages = cursor_u16(c);
 		r->kind = cursor_u8(c);
 		r->loc = cursor_u32(c);
+		if (r->kind & KIND_HAS_FILE) {
+			r->kind -= KIND_HAS_FILE;
+			r->loc = loc_make(cursor_u8(c), (uint32_t)r->loc);
+			c->bad |= !loc_in_further_file(r->loc, r->pages);
+		}
 		r->keep = history ? cursor_u64(c) : 0;
 		if (c->bad || r->kind > (history ? RUN_MOVED : RUN_LOST) || (r->first < next && !history) ||
 		    r->first + (uint32_t)r->pages > BLOCK_PAGES_MAX || !r->pages)

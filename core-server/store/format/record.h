@@ -11,7 +11,7 @@ enum run_kind { RUN_ZERO = 0, RUN_JOURNAL = 1, RUN_EXTENT = 2, RUN_LOST = 3, RUN
 struct run {
 	uint16_t first, pages;     /* a 16 MiB block has 4096 pages */
 	enum run_kind kind;
-	uint64_t loc;              /* EXTENT, MOVED: first page in the data file */
+	uint64_t loc;              /* EXTENT, MOVED: the place of its first page */
 	uint64_t keep;             /* RETAIN, MEND, PRUNE: names the retained table; 0: the live one */
 };
 

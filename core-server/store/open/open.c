@@ -225,18 +225,7 @@ static int open_files(struct replay *r)
 		store_fail(s, rc, "the journal file cannot be opened: %s", err_text(rc));
 		return rc;
 	}
-	rc = s->disk->ops->open_file(s->disk, "data", 0, &s->data);
-	if (rc < 0) {
-		store_fail(s, rc, "the data file cannot be opened: %s", err_text(rc));
-		return rc;
-	}
-	if (s->disk->ops->size(s->data) < r->sb.data_bytes && !s->config.read_only) {
-		store_fail(s, ERR_CORRUPT, "the data file has %" PRIu64 " bytes and should have %" PRIu64
-		           ": it was cut or replaced; format this store anew", s->disk->ops->size(s->data),
-		           r->sb.data_bytes);
-		return ERR_CORRUPT;
-	}
-	return 0;
+	return data_open(s, r->sb.large, r->sb.data_bytes);
 }
 
 static int check_super(struct replay *r)
@@ -278,7 +267,7 @@ static int begin(struct replay *r)
 		return rc;
 	journal_replay_from(s, &r->sb);
 	index_load(s);
-	space_init(s, s->disk->ops->size(s->data) / PAGE_BYTES);
+	space_init(s, s->config.read_only ? 0 : data_pages(s), r->sb.large);
 	rc = s->config.read_only ? 0 : space_load(s);
 	if (rc < 0)
 		store_fail(s, rc, "the index of free space cannot be read: %s; format this store anew",

@@ -93,7 +93,7 @@ void replay_window(struct replay *r, struct disk_file *f, uint64_t off, uint64_t
 		r->window = iobuf_new_reserve((uint32_t)MAX(len, WINDOW_BYTES));
 	r->win_off = off;
 	r->win_len = len;
-	r->win_data = f == r->store->data;
+	r->win_data = f != r->store->journal.file;
 	r->unreadable_n = 0;
 	r->next = next;
 	store_io(r->store, &r->io, DISK_READ, f, off, r->window->data, len, on_window);
@@ -155,6 +155,14 @@ static unsigned journal_pages(const struct change *c)
 	return n;
 }
 
+/* A further data file may be newer than the last checkpoint. Then only the journal tells that it is needed. */
+static void check_places(struct store *s, const struct change *c)
+{
+	for (unsigned i = 0; i < c->runs_n && !s->config.read_only; i++)
+		if (loc_file(c->runs[i].loc) > 0 && !data_has_pages(s, c->runs[i].loc, c->runs[i].pages))
+			data_fail_short(s, c->runs[i].loc + c->runs[i].pages - 1);
+}
+
 static void apply_last(struct replay *r)
 {
 	struct store *s = r->store;
@@ -167,6 +175,7 @@ static void apply_last(struct replay *r)
 		const struct change *c = &r->changes[i];
 		const struct footprint *footprint = journal_remember(s, c);
 
+		check_places(s, c);
 		if (pages_good(c, pages))
 			apply_change(s, c, r->buf, pages);
 		else
@@ -411,13 +420,16 @@ static void check_large(struct replay *r)
 		}
 		n = MIN(run->pages - r->check_page, (uint32_t)(WINDOW_BYTES / PAGE_BYTES));
 		if (!r->win_data || !r->win_len) {
-			uint64_t off = (run->loc + r->check_page) * PAGE_BYTES;
+			const uint64_t loc = run->loc + r->check_page;
 
-			if (off + n * PAGE_BYTES > r->store->disk->ops->size(r->store->data)) {
+			if (!data_has_pages(r->store, loc, n)) {
+				if (!r->store->data.file[loc_file(loc)]) /* no power cut takes a file away */
+					check_places(r->store, c);
 				end_walk(r, false);
 				return;
 			}
-			replay_window(r, r->store->data, off, n * PAGE_BYTES, check_large);
+			replay_window(r, r->store->data.file[loc_file(loc)], loc_offset(loc), n * PAGE_BYTES,
+			              check_large);
 			return;
 		}
 		if (!large_pages_good(r, n)) {

@@ -13,6 +13,7 @@
 struct piece {
 	struct reading *reading;
 	struct disk_req io;
+	uint64_t loc;              /* of its first page */
 	bool queued;               /* it counts in the window of read_queue.c, */
 	nsec_t submitted;          /* ... since then */
 };
@@ -95,13 +96,17 @@ static void on_read_later(struct later *l)
 
 static void on_piece(struct disk_req *io);
 
-static void add_piece(struct reading *rd, uint64_t off, uint8_t *to)
+static void add_piece(struct reading *rd, uint64_t loc, uint8_t *to)
 {
-	rd->pieces[rd->pieces_n++] = (struct piece){
+	struct piece *p = &rd->pieces[rd->pieces_n++];
+
+	*p = (struct piece){
 		.reading = rd,
-		.io = {.op = DISK_READ, .file = rd->store->data, .off = off, .len = PAGE_BYTES,
-		       .iov = {{to, PAGE_BYTES}}, .iovs = 1, .done = on_piece},
+		.io = {.op = DISK_READ, .len = PAGE_BYTES, .iov = {{to, PAGE_BYTES}}, .iovs = 1,
+		       .done = on_piece},
+		.loc = loc,
 	};
+	data_locate(rd->store, &p->io, loc);
 }
 
 static void submit_pieces(struct reading *rd)
@@ -123,7 +128,7 @@ static void read_singly(struct reading *rd)
 	rd->pieces_n = 0;
 	for (unsigned i = 0; i < n; i++)
 		for (uint64_t at = 0; all[i].io.result < 0 && at < all[i].io.len; at += PAGE_BYTES)
-			add_piece(rd, all[i].io.off + at, (uint8_t *)all[i].io.iov[0].p + at);
+			add_piece(rd, all[i].loc + at / PAGE_BYTES, (uint8_t *)all[i].io.iov[0].p + at);
 	mem_free(all);
 	submit_pieces(rd);
 }
@@ -170,20 +175,20 @@ static void add_page(struct reading *rd, uint32_t k)
 {
 	struct store_read *r = rd->r;
 	uint8_t *to = r->data.buf->data + (size_t)k * PAGE_BYTES;
-	uint64_t off = rd->spots[k].loc * PAGE_BYTES;
+	const uint64_t loc = rd->spots[k].loc;
 	struct piece *last = rd->pieces_n ? &rd->pieces[rd->pieces_n - 1] : NULL;
 
 	if (rd->spots[k].mem) {
 		memcpy(to, rd->spots[k].mem, PAGE_BYTES);
 		return;
 	}
-	if (last && last->io.off + last->io.len == off &&
+	if (last && last->loc + last->io.len / PAGE_BYTES == loc &&
 	    (uint8_t *)last->io.iov[0].p + last->io.len == to) {
 		last->io.len += PAGE_BYTES;
 		last->io.iov[0].len += PAGE_BYTES;
 		return;
 	}
-	add_piece(rd, off, to);
+	add_piece(rd, loc, to);
 }
 
 static int begin_read(struct reading *rd)

@@ -58,7 +58,7 @@ static void on_run(struct disk_req *io)
 
 	for (size_t i = run->first; i < run->end && io->result >= 0; i++) {
 		struct stray *p = &t->v[i];
-		const uint8_t *bytes = (uint8_t *)io->iov[0].p + (p->loc * PAGE_BYTES - io->off);
+		const uint8_t *bytes = (uint8_t *)io->iov[0].p + (p->loc - t->v[run->first].loc) * PAGE_BYTES;
 
 		p->suspect = page_sum(p->key.file, p->key.block, p->page, bytes) != p->sum;
 	}
@@ -78,7 +78,8 @@ static uint32_t next_run(struct strays *t, struct stray_run *run, uint32_t pages
 	do
 		t->read++;
 	while (t->read < t->n && loc_real(t->v[t->read].loc) && t->v[t->read].loc - begin < pages &&
-	       t->v[t->read].loc - t->v[t->read - 1].loc <= GAP_PAGES);
+	       t->v[t->read].loc - t->v[t->read - 1].loc <= GAP_PAGES &&
+	       loc_file(t->v[t->read].loc) == loc_file(begin));
 	run->end = t->read;
 	return (uint32_t)(t->v[t->read - 1].loc - begin + 1);
 }
@@ -98,8 +99,8 @@ bool strays_read(struct store *s, struct strays *t, struct scrub_step step)
 		struct stray_run *run = &t->runs[t->reading++];
 		const uint32_t pages = next_run(t, run, step.pages - at);
 
-		store_io(s, &run->io, DISK_READ, s->data, t->v[run->first].loc * PAGE_BYTES,
-		         t->buffer->data + (size_t)at * PAGE_BYTES, (size_t)pages * PAGE_BYTES, on_run);
+		data_io(s, &run->io, DISK_READ, t->v[run->first].loc, t->buffer->data + (size_t)at * PAGE_BYTES,
+		        (size_t)pages * PAGE_BYTES, on_run);
 		at += pages;
 	}
 	return true;

@@ -1,40 +1,22 @@
-/* The allocator: two bits for each page of the data file, `used` and `committed`. */
-#include "core-server/store/format/format.h"
+/* The allocator: two bits for each page of the data files, `used` and `committed`. */
+#include "core-server/store/space/bitmap.h"
 
-static bool bit(const uint64_t *v, uint64_t i)
+static uint64_t bit_of(uint64_t page)
 {
-	return v[i / 64] >> (i % 64) & 1;
-}
-
-static void bit_set(uint64_t *v, uint64_t i)
-{
-	v[i / 64] |= 1ull << (i % 64);
-}
-
-static void bit_clear(uint64_t *v, uint64_t i)
-{
-	v[i / 64] &= ~(1ull << (i % 64));
-}
-
-static size_t words(uint64_t pages)
-{
-	return (size_t)(ALIGN_UP(pages, SPACE_CHUNK_PAGES) / 64);
+	return 1ull << page % 64;
 }
 
 void space_set_pages(struct store *s, uint64_t pages)
 {
 	struct space *sp = &s->space;
 	const uint64_t before = sp->pages;
-	size_t old = words(sp->pages), new = words(pages);
 
-	if (new > old || !sp->used) {
-		sp->used = mem_resize(sp->used, new + 1, 8);
-		sp->committed = mem_resize(sp->committed, new + 1, 8);
-		sp->chunk_dirty = mem_resize(sp->chunk_dirty, new * 64 / SPACE_CHUNK_PAGES + 1, 1);
-		memset(sp->used + old, 0, (new + 1 - old) * 8);
-		memset(sp->committed + old, 0, (new + 1 - old) * 8);
-		memset(sp->chunk_dirty + old * 64 / SPACE_CHUNK_PAGES, 0,
-		       (new - old) * 64 / SPACE_CHUNK_PAGES + 1);
+	while (sp->segments_n * SEGMENT_PAGES < pages) {
+		if (sp->segments_n == sp->segments_max) {
+			sp->segments_max = MAX(2 * sp->segments_max, 1);
+			sp->segments = mem_resize(sp->segments, sp->segments_max, sizeof(*sp->segments));
+		}
+		sp->segments[sp->segments_n++] = mem_new(sizeof(**sp->segments));
 	}
 	sp->free += pages - sp->pages;
 	sp->pages = pages;
@@ -43,62 +25,116 @@ void space_set_pages(struct store *s, uint64_t pages)
 
 void space_mark(struct store *s, uint64_t loc, uint64_t pages)
 {
-	for (uint64_t i = loc; i < loc + pages; i++) {
-		if (i >= s->space.pages || bit(s->space.used, i))
+	struct space *sp = &s->space;
+	const uint64_t first = data_page_of(s, loc);
+
+	for (uint64_t i = first; i < MIN(first + pages, sp->pages); i++) {
+		if (*used_word(sp, i) & bit_of(i))
 			continue;
-		CHECK(s->space.free > 0);
-		bit_set(s->space.used, i);
-		s->space.free--;
+		CHECK(sp->free > 0);
+		*used_word(sp, i) |= bit_of(i);
+		sp->free--;
 	}
 }
 
 void space_unmark(struct store *s, uint64_t loc, uint64_t pages)
 {
 	struct space *sp = &s->space;
+	const uint64_t first = data_page_of(s, loc);
 
-	for (uint64_t i = loc; i < loc + pages; i++) {
-		CHECK(bit(sp->used, i));
-		CHECK(!bit(sp->committed, i));
-		bit_clear(sp->used, i);
+	CHECK(first + pages <= sp->pages);
+	for (uint64_t i = first; i < first + pages; i++) {
+		CHECK(*used_word(sp, i) & bit_of(i));
+		CHECK(!(*committed_word(sp, i) & bit_of(i)));
+		*used_word(sp, i) &= ~bit_of(i);
 	}
 	sp->free += pages;
 	CHECK(sp->free <= sp->pages);
-	runs_freed(s, loc, pages);
+	runs_freed(s, first, pages);
 }
 
 bool space_is_free(const struct store *s, uint64_t loc)
 {
-	return loc < s->space.pages && !bit(s->space.used, loc);
+	const uint64_t page = data_page_of(s, loc);
+
+	return page < s->space.pages && !(*used_word(&s->space, page) & bit_of(page));
 }
 
-uint64_t space_last_run(const struct store *s, uint64_t *end, uint64_t most)
+/* Marks the pages as used, and adds their places to the list. */
+static void take(struct store *s, uint64_t page, uint64_t end, struct grains *out)
+{
+	while (page < end) {
+		const uint64_t loc = data_loc_of(s, page), n = MIN(end, data_file_end(s, page)) - page;
+
+		space_mark(s, loc, n);
+		grains_add(out, loc, n);
+		page += n;
+	}
+}
+
+uint64_t space_take_last(struct store *s, uint32_t least, uint64_t most, struct grains *out)
+{
+	uint64_t page = 0;
+	const uint64_t n = runs_find_last(s, least, most, &page);
+
+	take(s, page, page + n, out);
+	return n;
+}
+
+void space_take_free(struct store *s, struct grain among, struct grains *out)
 {
 	const struct space *sp = &s->space;
-	uint64_t n = 0;
+	uint64_t at = data_page_of(s, among.loc);
+	const uint64_t end = MIN(at + among.pages, sp->pages);
 
-	while (*end > 0 && !space_is_free(s, *end - 1))
-		*end -= *end % 64 == 0 && sp->used[*end / 64 - 1] == UINT64_MAX ? 64 : 1;
-	while (n < MIN(most, *end) && space_is_free(s, *end - 1 - n))
-		n++;
-	return n;
+	while ((at = runs_first_page(sp, at, end, false)) < end) {
+		const uint64_t behind = runs_first_page(sp, at, end, true);
+
+		take(s, at, behind, out);
+		at = behind;
+	}
+}
+
+static void note_dirty(struct space *sp, uint64_t chunk)
+{
+	bool *dirty = &sp->segments[chunk / SEGMENT_CHUNKS]->dirty[chunk % SEGMENT_CHUNKS];
+
+	if (*dirty)
+		return;
+	*dirty = true;
+	if (sp->dirty_n == sp->dirty_max) {
+		sp->dirty_max = MAX(2 * sp->dirty_max, 64);
+		sp->dirty = mem_resize(sp->dirty, sp->dirty_max, sizeof(*sp->dirty));
+	}
+	sp->dirty[sp->dirty_n++] = (uint32_t)chunk;
 }
 
 void space_commit(struct store *s, uint64_t loc, bool on)
 {
 	struct space *sp = &s->space;
+	const uint64_t page = data_page_of(s, loc);
 
-	if (loc >= sp->pages)
+	if (page >= sp->pages)
 		return;
 	if (on)
-		bit_set(sp->committed, loc);
+		*committed_word(sp, page) |= bit_of(page);
 	else
-		bit_clear(sp->committed, loc);
-	sp->chunk_dirty[loc / SPACE_CHUNK_PAGES] = 1;
+		*committed_word(sp, page) &= ~bit_of(page);
+	note_dirty(sp, page / SPACE_CHUNK_PAGES);
 }
 
 bool space_committed(const struct store *s, uint64_t loc)
 {
-	return loc < s->space.pages && bit(s->space.committed, loc);
+	const uint64_t page = data_page_of(s, loc);
+
+	return page < s->space.pages && *committed_word(&s->space, page) & bit_of(page);
+}
+
+bool space_has_run(struct store *s, uint32_t pages)
+{
+	uint64_t page;
+
+	return runs_find(s, pages, &page) == pages;
 }
 
 /* The lowest place that fits: space written before needs no work of the file system at the next sync, and
@@ -106,12 +142,15 @@ bool space_committed(const struct store *s, uint64_t loc)
 uint32_t space_alloc(struct store *s, uint32_t want, uint64_t *loc)
 {
 	struct space *sp = &s->space;
+	uint64_t page;
 	uint32_t got;
 
 	CHECK(want > 0);
-	got = runs_find(s, want, loc);
+	got = runs_find(s, want, &page);
 	if (!got)
 		return 0;
+	got = (uint32_t)MIN((uint64_t)got, data_file_end(s, page) - page);
+	*loc = data_loc_of(s, page);
 	space_mark(s, *loc, got);
 	CHECK(sp->reserved >= got);
 	sp->reserved -= got;
@@ -126,10 +165,10 @@ static void lose_chunk(struct space *sp, uint64_t c)
 {
 	uint64_t from = c * SPACE_CHUNK_PAGES, end = MIN(from + SPACE_CHUNK_PAGES, sp->pages);
 
-	memset(sp->committed + from / 64, 0, SPACE_CHUNK_PAGES / 8);
+	memset(committed_word(sp, from), 0, SPACE_CHUNK_PAGES / 8);
 	for (uint64_t i = from; i < end; i++)
-		bit_set(sp->committed, i);
-	sp->chunk_dirty[c] = 1;
+		*committed_word(sp, i) |= bit_of(i);
+	note_dirty(sp, c);
 	sp->lost += end - from;
 }
 
@@ -138,7 +177,7 @@ int space_load_bits(struct store *s)
 	struct space *sp = &s->space;
 
 	for (uint64_t c = 0; c * SPACE_CHUNK_PAGES < sp->pages; c++) {
-		int rc = format_get_chunk(s->kv, c, sp->committed + c * (SPACE_CHUNK_PAGES / 64));
+		int rc = format_get_chunk(s->kv, c, committed_word(sp, c * SPACE_CHUNK_PAGES));
 
 		if (rc == ERR_CORRUPT)
 			lose_chunk(sp, c);
@@ -153,34 +192,47 @@ uint64_t store_space_lost(const struct store *s)
 	return s->space.lost * PAGE_BYTES;
 }
 
+/* With the first tables that may refer to the new pages, so that a start notices if those are gone. */
+static int save_size(struct store *s)
+{
+	struct superblock sb;
+	const int rc = format_get_super(s->kv, &sb);
+
+	if (rc < 0)
+		return rc;
+	s->space.pages_saved = s->space.pages;
+	sb.data_bytes = s->space.pages * PAGE_BYTES;
+	return format_put_super(s->kv, &sb);
+}
+
 int space_save(struct store *s)
 {
 	struct space *sp = &s->space;
 
-	for (uint64_t c = 0; c * SPACE_CHUNK_PAGES < sp->pages; c++) {
-		int rc;
+	for (size_t i = 0; i < sp->dirty_n; i++) {
+		const uint64_t c = sp->dirty[i];
+		const int rc = format_put_chunk(s->kv, c, committed_word(sp, c * SPACE_CHUNK_PAGES));
 
-		if (!sp->chunk_dirty[c])
-			continue;
-		rc = format_put_chunk(s->kv, c, sp->committed + c * (SPACE_CHUNK_PAGES / 64));
 		if (rc < 0)
 			return rc;
-		sp->chunk_dirty[c] = 0;
+		sp->segments[c / SEGMENT_CHUNKS]->dirty[c % SEGMENT_CHUNKS] = false;
 	}
-	return 0;
+	sp->dirty_n = 0;
+	return sp->pages_saved == sp->pages ? 0 : save_size(s);
 }
 
 void space_use_committed(struct store *s)
 {
 	struct space *sp = &s->space;
-	const size_t whole = (size_t)(sp->pages / 64);
 
-	memset(sp->used + whole, 0, (words(sp->pages) - whole) * 8);
-	memcpy(sp->used, sp->committed, whole * 8);
-	sp->used[whole] = sp->committed[whole] & ((1ull << sp->pages % 64) - 1);
 	sp->free = sp->pages;
 	sp->reserved = 0;
-	for (size_t i = 0; i <= whole; i++)
-		sp->free -= (uint64_t)__builtin_popcountll(sp->used[i]);
+	for (uint64_t at = 0; at < sp->pages; at += 64) {
+		const uint64_t exist = sp->pages - at < 64 ? bit_of(sp->pages) - 1 : UINT64_MAX;
+		const uint64_t word = *committed_word(sp, at) & exist;
+
+		*used_word(sp, at) = word;
+		sp->free -= word == UINT64_MAX ? 64 : (uint64_t)__builtin_popcountll(word);
+	}
 	runs_measure(s);
 }

@@ -12,7 +12,7 @@ static uint64_t owed(const struct store *s)
 
 	if (!disk_data_reserves_nothing(s->disk))
 		return 0;
-	return bytes - MIN(bytes, s->disk->ops->backed_bytes(s->data));
+	return bytes - MIN(bytes, data_backed_bytes(s));
 }
 
 /* The same of what the index holds in advance. */

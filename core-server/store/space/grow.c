@@ -59,26 +59,55 @@ static bool has_room(const struct store *s, uint64_t pages)
 	return !disk_data_reserves_nothing(s->disk) || pages <= space_room(s) / PAGE_BYTES;
 }
 
+/* Returns how many it has filled, all of them in one file. */
+static uint64_t fill_last_holes(struct store *s, uint64_t pages)
+{
+	const uint64_t before = s->space.holes.given.pages;
+	struct disk_file *file;
+	unsigned n;
+	struct disk_range *v = holes_last(s, pages, &file, &n);
+
+	if (has_room(s, pages) && grown(s, s->disk->ops->allocate(file, v, n)))
+		holes_filled(s, v, n);
+	mem_free(v);
+	return before - s->space.holes.given.pages;
+}
+
 /* True if it got all. */
 static bool fill_holes(struct store *s, uint64_t pages)
 {
-	bool all = s->space.holes.given.pages >= pages;
-	unsigned n;
-	struct disk_range *v = holes_last(s, pages, &n);
+	const bool enough = s->space.holes.given.pages >= pages;
+	uint64_t left = MIN(pages, s->space.holes.given.pages), filled;
 
-	if (has_room(s, MIN(pages, s->space.holes.given.pages)) &&
-	    grown(s, s->disk->ops->allocate(s->data, v, n)))
-		holes_filled(s, v, n);
-	else
-		all = false;
-	mem_free(v);
-	return all;
+	while (left > 0 && (filled = fill_last_holes(s, left)) > 0)
+		left -= filled;
+	return enough && left == 0;
 }
 
+/* Fills in the request by which the last file grows towards `pages` for all of them, or the next one if that is
+ * full. Returns how many they have afterwards; 0: the next file cannot be made. */
+static uint64_t plan_resize(struct store *s, uint64_t pages, struct disk_req *out)
+{
+	const uint64_t end = MIN(pages, data_file_end(s, s->space.pages)), last = data_loc_of(s, end - 1);
+	const int rc = data_create(s, last);
+
+	if (rc == -EMFILE || rc == -ENFILE || !grown(s, rc))
+		return 0;
+	out->op = DISK_RESIZE;
+	out->file = s->data.file[loc_file(last)];
+	out->len = loc_offset(last) + PAGE_BYTES;
+	return end;
+}
+
+/* It stops at the end of a file. */
 static bool resize(struct store *s, uint64_t pages)
 {
-	if (s->failed || !has_room(s, pages - s->space.pages) ||
-	    !grown(s, s->disk->ops->resize(s->data, pages * PAGE_BYTES)))
+	struct disk_req io;
+
+	if (s->failed || !has_room(s, pages - s->space.pages))
+		return false;
+	pages = plan_resize(s, pages, &io);
+	if (!pages || !grown(s, s->disk->ops->resize(io.file, io.len)))
 		return false;
 	space_set_pages(s, pages);
 	return true;
@@ -99,7 +128,11 @@ bool grow_data(struct store *s, uint64_t pages)
 		return !s->failed;
 	if (sp->pages_max - sp->pages < lacks)
 		return false;
-	return resize(s, MIN(sp->pages_max, sp->pages + step_pages(s, lacks))) || resize(s, sp->pages + lacks);
+	for (; lacks > 0; lacks = lacking(s, pages))
+		if (!resize(s, MIN(sp->pages_max, sp->pages + step_pages(s, lacks))) &&
+		    !resize(s, sp->pages + lacks))
+			return false;
+	return true;
 }
 
 static void on_data_grown(struct disk_req *io)
@@ -112,14 +145,14 @@ static void on_data_grown(struct disk_req *io)
 	else if (g->ranges)
 		holes_filled(s, g->ranges, g->ranges_n);
 	else
-		space_set_pages(s, io->len / PAGE_BYTES);
+		space_set_pages(s, g->pages);
 	mem_free(g->ranges);
 	g->ranges = NULL;
 	g->data = false;
 	ended(s);
 }
 
-/* By `lacks` pages at least. False: it cannot. */
+/* By `lacks` pages at least, or as far as one file goes. False: it cannot. */
 static bool start_data(struct store *s, uint64_t lacks)
 {
 	struct space *sp = &s->space;
@@ -133,14 +166,17 @@ static bool start_data(struct store *s, uint64_t lacks)
 	    lacks > MIN(room, sp->pages_max - sp->pages + sp->holes.given.pages))
 		return false;
 	more = step_pages(s, lacks);
-	g->io = (struct disk_req){.file = s->data, .done = on_data_grown, .owner = s};
+	g->io = (struct disk_req){.done = on_data_grown, .owner = s};
 	if (sp->holes.given.n) {
 		g->io.op = DISK_ALLOCATE;
-		g->io.iov[0].p = g->ranges = holes_last(s, more, &g->ranges_n);
+		g->io.iov[0].p = g->ranges = holes_last(s, more, &g->io.file, &g->ranges_n);
 		g->io.len = g->ranges_n;
 	} else {
-		g->io.op = DISK_RESIZE;
-		g->io.len = MIN(sp->pages_max, sp->pages + more) * PAGE_BYTES;
+		g->pages = plan_resize(s, MIN(sp->pages_max, sp->pages + more), &g->io);
+		if (!g->pages) {
+			g->data_again = now_of(s) + AGAIN_AFTER;
+			return false;
+		}
 	}
 	g->data = true;
 	disk_submit(s->disk, &g->io);
@@ -157,9 +193,7 @@ bool grow_data_start(struct store *s, uint64_t pages)
 /* It takes nothing that holes.c would have to give back. */
 bool grow_run_start(struct store *s, uint32_t pages)
 {
-	uint64_t loc;
-
-	if (runs_find(s, pages, &loc) == pages || store_starved(s))
+	if (space_has_run(s, pages) || store_starved(s))
 		return false;
 	return space_index_spares(s, step_pages(s, pages)) && start_data(s, pages);
 }

@@ -10,6 +10,7 @@ struct growth {
 	struct disk_req io;
 	struct disk_range *ranges; /* of it, if it fills holes */
 	unsigned ranges_n;
+	uint64_t pages;            /* of the data files after it, if it does not */
 	uint64_t index;            /* bytes that the index is to hold; 0: no more than it does */
 	bool holding;              /* ... and it is taking them */
 	nsec_t data_again, index_again; /* after a failure */

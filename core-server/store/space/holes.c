@@ -27,18 +27,13 @@
 /* Begins at the end of the file, where the fewest pages are in use. */
 static void choose(struct store *s, uint64_t want)
 {
-	struct space *sp = &s->space;
-	struct grains *going = &sp->holes.going;
-	uint64_t end = sp->pages;
+	struct grains *going = &s->space.holes.going;
 
-	while (end > 0 && want >= PAGES_LEAST && going->n + sp->holes.given.n < HOLES_MAX) {
-		uint64_t n = space_last_run(s, &end, want);
+	while (want >= PAGES_LEAST && going->n + s->space.holes.given.n < HOLES_MAX) {
+		const uint64_t n = space_take_last(s, PAGES_LEAST, want, going);
 
-		end -= n;
-		if (n < PAGES_LEAST)
-			continue;
-		space_mark(s, end, n);
-		grains_add(going, end, n);
+		if (n == 0)
+			break;
 		want -= n;
 	}
 	TRACE("store.holes.going pages grains", going->pages, going->n, 0, 0);
@@ -90,22 +85,23 @@ bool holes_step(struct store *s)
 	g = h->going.v[h->discarded];
 	h->busy = true;
 	h->io = (struct disk_req){0};
-	store_io(s, &h->io, DISK_DISCARD, s->data, g.loc * PAGE_BYTES, NULL,
-	         g.pages * PAGE_BYTES, on_discarded);
+	data_io(s, &h->io, DISK_DISCARD, g.loc, NULL, g.pages * PAGE_BYTES, on_discarded);
 	return false;
 }
 
 /* --- taking back --- */
-struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n)
+struct disk_range *holes_last(const struct store *s, uint64_t pages, struct disk_file **file, unsigned *n)
 {
 	const struct grains *given = &s->space.holes.given;
-	struct disk_range *v = mem_new_array(given->n + 1, sizeof(*v));
+	struct disk_range *v = mem_new_array(given->n, sizeof(*v));
+	const uint32_t last = loc_file(given->v[given->n - 1].loc);
 
+	*file = s->data.file[last];
 	*n = 0;
-	for (size_t i = given->n; i-- > 0 && pages; ++*n) {
+	for (size_t i = given->n; i-- > 0 && pages && loc_file(given->v[i].loc) == last; ++*n) {
 		uint64_t some = MIN(pages, given->v[i].pages);
 
-		v[*n].off = (given->v[i].loc + given->v[i].pages - some) * PAGE_BYTES;
+		v[*n].off = loc_offset(given->v[i].loc + given->v[i].pages - some);
 		v[*n].len = some * PAGE_BYTES;
 		pages -= some;
 	}
@@ -114,11 +110,15 @@ struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n
 
 void holes_filled(struct store *s, const struct disk_range *v, unsigned n)
 {
-	for (unsigned i = 0; i < n; i++) {
-		uint64_t some = v[i].len / PAGE_BYTES;
+	struct grains *given = &s->space.holes.given;
 
-		grains_shorten(&s->space.holes.given, some);
-		space_unmark(s, v[i].off / PAGE_BYTES, some);
+	for (unsigned i = 0; i < n; i++) {
+		const struct grain last = given->v[given->n - 1];
+		const uint64_t some = v[i].len / PAGE_BYTES, loc = last.loc + last.pages - some;
+
+		CHECK(loc_offset(loc) == v[i].off);
+		grains_shorten(given, some);
+		space_unmark(s, loc, some);
 		s->space.holes.changed = true;
 	}
 }
@@ -170,11 +170,7 @@ void holes_rebuild(struct store *s)
 
 	h->given = (struct grains){0};
 	for (size_t i = 0; i < named.n; i++)
-		for (uint64_t p = named.v[i].loc; p < named.v[i].loc + named.v[i].pages; p++)
-			if (space_is_free(s, p)) {
-				space_mark(s, p, 1);
-				grains_add(&h->given, p, 1);
-			}
+		space_take_free(s, named.v[i], &h->given);
 	h->changed = named.n > 0;
 	mem_free(named.v);
 }

@@ -26,7 +26,8 @@ void holes_saved(struct store *s);       /* the checkpoint that saved them has e
 MUST_CHECK int holes_save(struct store *s);
 MUST_CHECK int holes_load(struct store *s);
 void holes_rebuild(struct store *s);     /* when `used` has all pages that are in use */
-/* Up to so many of the given pages, as `n` ranges that the caller frees; they have blocks again. */
-struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n);
+/* Up to so many of the given pages, of which there must be some, as `n` ranges of one file. The caller frees
+ * them, after holes_filled() if they have blocks again. */
+struct disk_range *holes_last(const struct store *s, uint64_t pages, struct disk_file **file, unsigned *n);
 void holes_filled(struct store *s, const struct disk_range *v, unsigned n);
 void holes_fini(struct store *s);

@@ -3,26 +3,58 @@
 #include "common/topology/capacity.h"
 #include "core-server/store/state.h"
 
-_Static_assert(CAPACITY_MAX / PAGE_BYTES - 3 == NARROW_PAGES, "distcloud check tells of this limit");
+_Static_assert(CAPACITY_MAX / PAGE_BYTES - 3 == DATA_FILE_PAGES, "distcloud check tells of this limit");
+_Static_assert(CAPACITY_LARGE_MAX == DATA_FILES_MAX * CAPACITY_MAX, "... and of this one");
 
-void space_init(struct store *s, uint64_t pages)
+static uint64_t pages_allowed(const struct store *s, bool large)
+{
+	const uint64_t limit = (uint64_t)s->config.file_pages * (large ? DATA_FILES_MAX : 1);
+	const uint64_t wanted = s->config.data_bytes_max / PAGE_BYTES;
+
+	return MAX(wanted ? MIN(wanted, limit) : limit, s->space.pages); /* a file is not made smaller */
+}
+
+void space_init(struct store *s, uint64_t pages, bool large)
 {
 	struct space *sp = &s->space;
-	uint64_t max = s->config.data_bytes_max / PAGE_BYTES;
 
-	sp->pages_max = max ? MIN(max, NARROW_PAGES) : NARROW_PAGES;
 	sp->read_seq = 1;
-	space_set_pages(s, MIN(pages, NARROW_PAGES));
-	sp->pages_max = MAX(sp->pages_max, sp->pages); /* a file is not made smaller */
+	sp->large = large;
+	space_set_pages(s, pages);
+	sp->pages_max = pages_allowed(s, large);
+}
+
+void space_allow_large(struct store *s)
+{
+	s->space.large = true;
+	s->space.pages_max = pages_allowed(s, true);
+}
+
+bool store_is_large(const struct store *s)
+{
+	return s->space.large;
+}
+
+uint64_t store_capacity_limit(const struct store *s)
+{
+	return s->space.large ? CAPACITY_LARGE_MAX : CAPACITY_MAX;
+}
+
+uint64_t store_total_if_large(const struct store *s)
+{
+	const uint64_t has = s->space.pages - s->space.holes.given.pages;
+
+	return MIN(pages_allowed(s, true), has + space_room(s) / PAGE_BYTES) * PAGE_BYTES;
 }
 
 void space_fini(struct store *s)
 {
 	struct space *sp = &s->space;
 
-	mem_free(sp->used);
-	mem_free(sp->committed);
-	mem_free(sp->chunk_dirty);
+	for (size_t i = 0; i < sp->segments_n; i++)
+		mem_free(sp->segments[i]);
+	mem_free(sp->segments);
+	mem_free(sp->dirty);
 	mem_free(sp->longest);
 	mem_free(sp->next.v);
 	mem_free(sp->cut.v);

@@ -4,9 +4,8 @@
 #include "core-server/store/space/grow.h"
 #include "core-server/store/space/holes.h"
 
-#define LOC_NONE UINT64_MAX      /* in the place of a page number of the data file */
+#define LOC_NONE UINT64_MAX      /* instead of a place (engine/data.h) */
 #define LOC_LOST (LOC_NONE - 1)  /* the page has a checksum, but its bytes are lost */
-#define NARROW_PAGES ((uint64_t)UINT32_MAX - 2) /* of a store whose format has 32 bits for a place */
 #define INDEX_SLACK ((uint64_t)16 << 20) /* for old versions of the tree's pages, and for the reserve */
 #define MUCH_DELETED (((uint64_t)32 << 20) / PAGE_BYTES) /* so much that people look whether it is free */
 
@@ -22,10 +21,13 @@ struct read_guard {
 };
 
 struct space {
-	uint64_t *used;            /* bit per page: not to be given out */
-	uint64_t *committed;       /* bit per page: the kv refers to it */
-	uint8_t *chunk_dirty;      /* per SPACE_CHUNK_PAGES: `committed` changed since written */
-	uint64_t pages;            /* size of the data file */
+	struct space_segment **segments; /* the bitmaps: bitmap.h */
+	size_t segments_n, segments_max;
+	uint32_t *dirty;           /* chunks whose `committed` bits have changed since they were written */
+	size_t dirty_n, dirty_max;
+	bool large;                /* the store's format allows further data files */
+	uint64_t pages;            /* size of the data files together */
+	uint64_t pages_saved;      /* ... as this process has last written it to the index */
 	uint64_t pages_max;
 	uint64_t beside;           /* pages of pages_max that other files take */
 	uint64_t free;             /* pages with used == 0 */
@@ -34,7 +36,7 @@ struct space {
 	uint64_t lost;             /* pages taken for used when the store was opened */
 	bool refused;              /* the last request for space was not granted in full */
 	uint16_t *longest;         /* the tree of runs.c: node n has the children 2n and 2n + 1, ... */
-	uint64_t leaves;           /* ... and chunk c is node leaves + c */
+	uint64_t leaves;           /* ... and segment i is node leaves + i */
 	uint64_t superseded;       /* committed pages that the next checkpoint gives back */
 	uint64_t cutting;          /* ... and those that the running one has not found yet */
 	uint64_t deleted;          /* pages of deleted files since the last cut, at least */
@@ -56,8 +58,11 @@ void space_set_pages(struct store *s, uint64_t pages); /* the data file has grow
 void space_mark(struct store *s, uint64_t loc, uint64_t pages); /* used, idempotent */
 void space_unmark(struct store *s, uint64_t loc, uint64_t pages); /* free */
 bool space_is_free(const struct store *s, uint64_t loc);
-/* The last run of free pages before *end, of at most `most`, which then ends there; 0: none. */
-uint64_t space_last_run(const struct store *s, uint64_t *end, uint64_t most);
+bool space_has_run(struct store *s, uint32_t pages);
+/* Takes the last run of `least` free pages or more, or its last `most`. Returns its pages; 0: there is none. */
+uint64_t space_take_last(struct store *s, uint32_t least, uint64_t most, struct grains *out);
+/* Takes those of these pages that are free. They may go on in the next files. */
+void space_take_free(struct store *s, struct grain among, struct grains *out);
 void space_commit(struct store *s, uint64_t loc, bool on);      /* `committed` bit */
 bool space_committed(const struct store *s, uint64_t loc);
 /* Up to `want` pages in a row out of a reservation; 0 only without one. */
@@ -66,15 +71,6 @@ MUST_CHECK int space_load_bits(struct store *s);
 MUST_CHECK int space_save(struct store *s);
 /* After replay: nothing is reserved, and used is only what the kv refers to. */
 void space_use_committed(struct store *s);
-
-/* --- runs.c --- */
-
-/* The first run of `want` free pages, or else the first of the longest. Returns its pages, no more than a block
- * can have; 0: nothing is free. */
-uint32_t runs_find(struct store *s, uint32_t want, uint64_t *loc);
-void runs_freed(struct store *s, uint64_t loc, uint64_t pages); /* `used` says so already */
-void runs_grown(struct store *s, uint64_t from);                /* the pages from there on are new */
-void runs_measure(struct store *s);                             /* all of `used` has changed */
 
 /* --- capacity.c --- */
 
@@ -108,7 +104,8 @@ bool space_coming(const struct store *s); /* some pages are on their way to bein
 
 /* --- space.c --- */
 
-void space_init(struct store *s, uint64_t pages);
+void space_init(struct store *s, uint64_t pages, bool large);
+void space_allow_large(struct store *s); /* the index says durably that it is large */
 void space_fini(struct store *s);
 MUST_CHECK int space_load(struct store *s);
 void space_replay_done(struct store *s); /* when all pages in use are marked */

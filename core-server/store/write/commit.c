@@ -280,7 +280,7 @@ static void on_synced(struct disk_req *io)
 		store_fail(s, io->result, "%s the %s file failed: %s; what it covered may be "
 		           "lost, so this disk is out of service: replace it and format anew",
 		           io->op == DISK_SYNC ? "a sync of" : "a durable write to",
-		           io->file == s->data ? "data" : "journal", err_text(io->result));
+		           io->file == s->journal.file ? "journal" : "data", err_text(io->result));
 	CHECK(b->busy && b->left > 0);
 	if (--b->left == 0)
 		end_batch(s);
@@ -299,7 +299,7 @@ static void part_written(struct store *s)
 	}
 	b->left = 1 + b->data;
 	if (b->data)
-		store_io(s, &b->data_sync, DISK_SYNC, s->data, 0, NULL, 0, on_synced);
+		data_sync(s, &b->data_sync, on_synced);
 	store_io(s, &b->sync, DISK_SYNC, s->journal.file, 0, NULL, 0, on_synced);
 }
 

@@ -229,8 +229,7 @@ static int fetch_old(struct op *op, struct old_page *o)
 	o->sum = l->sum[i];
 	op->reads_left++;
 	guard_begin(s, &o->guard);
-	store_io(s, &o->io, DISK_READ, s->data, l->loc[i] * PAGE_BYTES, o->mem, PAGE_BYTES,
-	         on_old_read);
+	data_io(s, &o->io, DISK_READ, l->loc[i], o->mem, PAGE_BYTES, on_old_read);
 	return 1;
 }
 
@@ -319,11 +318,10 @@ static void write_extent(struct op *op, struct data_write *w, unsigned k, uint32
 
 	*io = (struct disk_req){
 		.op = DISK_WRITE,
-		.file = op->store->data,
-		.off = loc * PAGE_BYTES,
 		.len = (uint64_t)pages * PAGE_BYTES,
 		.done = on_data_written,
 	};
+	data_locate(op->store, io, loc);
 	w->op = op;
 	for (unsigned e = k + pages; k < e; k++) {
 		if (io->iovs && (const uint8_t *)io->iov[io->iovs - 1].p + io->iov[io->iovs - 1].len ==

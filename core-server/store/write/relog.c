@@ -101,8 +101,7 @@ static void read_next(struct op *op)
 	const struct old_run *o = &g->runs[g->n - 1];
 	const struct run *r = &op->retain.runs[o->run];
 
-	store_io(op->store, &g->io, DISK_READ, op->store->data, r->loc * PAGE_BYTES, o->mem,
-	         (size_t)r->pages * PAGE_BYTES, on_read);
+	data_io(op->store, &g->io, DISK_READ, r->loc, o->mem, (size_t)r->pages * PAGE_BYTES, on_read);
 }
 
 void relog_read(struct op *op)

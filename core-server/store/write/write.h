@@ -3,6 +3,7 @@
  * one sync for all that wait). */
 #pragma once
 
+#include "core-server/store/engine/data.h"
 #include "core-server/store/engine/engine.h"
 #include "core-server/store/format/record.h"
 #include "core-server/store/space/space.h"
@@ -85,7 +86,8 @@ struct batch {
 	uint64_t off, bytes;       /* in the journal */
 	uint64_t head_bytes;
 	unsigned left;             /* outstanding writes, then syncs */
-	struct disk_req write, sync, data_sync;
+	struct disk_req write, sync;
+	struct data_sync data_sync;
 };
 
 struct writes {

@@ -4,13 +4,16 @@
  * maps use it until their replicas have moved (rebalance.c), as long as it runs. It has sessions meanwhile
  * and afterwards, and may come back. The leader drains dead ones too (op_rebuild.c), and an operator's order
  * takes such a drain over. */
+#include "common/topology/capacity.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
-static bool same_weight(uint32_t now, uint32_t then)
+static bool same_weight(const struct catalog *c, uint32_t now, uint32_t then)
 {
 	uint32_t gap = now > then ? now - then : then - now;
 
+	if (catalog_level(c) >= LEVEL_LARGE_STORES && then < CAPACITY_MAX >> 30 && now >= CAPACITY_MAX >> 30)
+		return false; /* disk grow, however little it adds */
 	/* small changes of capacity need no new map */
 	return gap <= then / 8;
 }
@@ -34,7 +37,7 @@ enum status map_enter(struct catalog *c, const struct server_record *s)
 	if (s->flags & CATALOG_SERVER_DRAINED)
 		return STATUS_OK;
 	if (old && old->site == s->site && strcmp(old->addr, s->addr) == 0 &&
-	    same_weight(weight, old->weight) && strcmp(old->machine, machine) == 0)
+	    same_weight(c, weight, old->weight) && strcmp(old->machine, machine) == 0)
 		return STATUS_OK;
 	if (!old && c->map->servers == SERVERS_MAX)
 		return STATUS_NO_SPACE;

@@ -1,4 +1,5 @@
 /* Sessions: how a server comes, is recognised, and goes. */
+#include "common/topology/capacity.h"
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/placement/placement.h"
@@ -208,6 +209,13 @@ static void keep_counters(struct server_record *s, const struct msg_op_session *
 	s->start = op->start - uncounted;
 }
 
+/* A process registers again when its store has become large. Its first registration may still arrive later. */
+static bool has_grown_since(const struct catalog *c, const struct server_record *s,
+                            const struct msg_op_session *op)
+{
+	return catalog_level(c) >= LEVEL_LARGE_STORES && op->total < CAPACITY_MAX && s->total >= CAPACITY_MAX;
+}
+
 /* Whether the server may have a session, from what is remembered; *s takes what it shows.
  *
  * A server without a disk has no counter of its own: it is told the one remembered here and comes
@@ -258,7 +266,8 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 	s->disk = op->disk;
 	keep_counters(s, op, same_life);
 	s->journal = same_life ? MAX(s->journal, op->journal) : op->journal;
-	s->total = op->total;
+	if (!same_life || !has_grown_since(c, s, op))
+		s->total = op->total;
 	memcpy(s->addr, addr, sizeof(s->addr));
 	return STATUS_OK;
 }

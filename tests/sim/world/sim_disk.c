@@ -37,7 +37,7 @@
 #include "common/base/random.h"
 #include "tests/support/chance.h"
 
-#define FILES_MAX 8
+#define FILES_MAX 10
 #define GAP_MAX (256u << 10)
 
 /* Writes, what reads see, the medium and its snapshot share them. */
@@ -316,6 +316,11 @@ static int sim_open_file(struct disk *base, const char *name, uint64_t bytes, st
 		return -ENFILE;
 	*out = f;
 	return sim_resize(f, bytes);
+}
+
+static bool sim_has_file(struct disk *base, const char *name)
+{
+	return find_file(self(base), name) != NULL;
 }
 
 static uint64_t sim_size(struct disk_file *f)
@@ -867,6 +872,7 @@ void sim_disk_rollback(struct disk *base)
 
 static const struct disk_ops ops = {
 	.open_file = sim_open_file,
+	.has_file = sim_has_file,
 	.resize = sim_resize,
 	.allocate = sim_allocate,
 	.size = sim_size,

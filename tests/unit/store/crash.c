@@ -538,9 +538,13 @@ static void verify_listing_of(struct trial *t, unsigned f)
 
 static void count_page(struct trial *t, const struct model_block *b, uint64_t loc, uint64_t *seen)
 {
-	if (seen[loc / 64] >> (loc % 64) & 1)
+	const uint64_t page = data_page_of(t->g.store, loc);
+
+	CHECK(page < t->g.store->space.pages);
+	if (seen[page / 64] >> (page % 64) & 1)
 		fail(t, "a page of the data file is used twice", b, loc);
-	seen[loc / 64] |= 1ull << (loc % 64);
+	seen[page / 64] |= 1ull << (page % 64);
+	crash_counts.further += loc > UINT32_MAX;
 	if (!space_committed(t->g.store, loc))
 		fail(t, "the allocator does not know a page", b, loc);
 }
@@ -603,7 +607,7 @@ static void verify_index(struct trial *t)
 			fail(t, "a block record counts its retained pages wrongly", b, rec.retained);
 	}
 	for (uint64_t i = 0; i < s->space.pages; i++)
-		committed += space_committed(s, i);
+		committed += space_committed(s, data_loc_of(s, i));
 	if (committed != referred)
 		fail(t, "pages of the data file are lost", NULL, committed - referred);
 	if (store_retained_pages(s) != all_retained || format_get_retained_pages(t->g.kv) != all_retained)
@@ -761,6 +765,8 @@ static void round_of(struct trial *t, unsigned round)
 	unsigned depth = 1 + (unsigned)random_below(&t->r, 12);
 	unsigned steps = 10 + (unsigned)random_below(&t->r, 120);
 
+	if (t->o->large)
+		store_make_large(t->g.store);
 	if (t->o->starve_at && round == 0)
 		sim_disk_starve_at(t->g.disk, t->o->starve_at, on_starve, t);
 	else if (t->o->starves)
@@ -810,6 +816,7 @@ static void setup(struct trial *t)
 		.window_bytes = (64u << 10) << (t->o->seed % 3 * 3), /* much is bulk, some, or little */
 		.commit_tables = t->o->seed % 2 ? 2 + t->o->seed / 2 % 8 : 0,
 		.remove_commits = 1,
+		.file_pages = t->o->large ? 100 + (uint32_t)(t->o->seed % 150) : 0,
 	};
 	struct sim_disk_faults f = {.jitter_percent = 100, .syncs_lack_space = t->o->starves};
 	static const uint8_t shifts[FILES] = {16, 17, 19};
@@ -835,6 +842,7 @@ const char *crash_run(const struct crash_options *o)
 {
 	static char error[256];
 	struct trial *t = mem_new(sizeof(*t));
+	const char *rotting = o->large ? "data.1" : "data";
 
 	plant_only(o->bug);
 	t->o = o;
@@ -849,7 +857,7 @@ const char *crash_run(const struct crash_options *o)
 		if (t->error[0])
 			break;
 		if (o->rot)
-			sim_disk_rot(t->g.disk, random_below(&t->r, 2) ? "journal" : "data", 1);
+			sim_disk_rot(t->g.disk, random_below(&t->r, 2) ? "journal" : rotting, 1);
 		restart(t);
 		if (!t->error[0] && !t->over)
 			verify(t);

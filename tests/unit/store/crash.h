@@ -13,6 +13,7 @@ struct crash_options {
 	uint64_t starve_at;   /* ... first at this write or sync of the first round; 0: at any */
 	bool rot;             /* pages rot while the power is off */
 	bool snapshots;       /* they are taken, deleted and pruned, and compared with full copies */
+	bool large;           /* the store is made large, with data files so small that it needs several */
 	uint64_t crash_at;    /* the power fails at this write or sync of the first round; 0: at any */
 };
 
@@ -21,6 +22,7 @@ const char *crash_run(const struct crash_options *o);
 /* Of the last run. */
 struct crash_counts {
 	unsigned starved, opened_starved;
+	unsigned further;     /* pages that the index had in further data files */
 	bool cut_at;          /* the first round has come as far as crash_at */
 	unsigned compared, refused, pruned, mended; /* blocks of snapshots */
 };

@@ -119,7 +119,50 @@ Test(store_crash, keeps_every_snapshot_if_cut_off_at_every_operation)
 	cr_assert_gt(compared, 1000);
 }
 
+Test(store_crash, keeps_its_promises_in_further_data_files)
+{
+	const struct crash_options kinds[] = {{0}, {.snapshots = true}, {.full_disk = true}, {.starves = true},
+	                                      {.sync_fails = true}, {.rot = true}};
+
+	for (unsigned i = 0; i < ARRAY_LEN(kinds); i++) {
+		struct crash_options o = kinds[i];
+		unsigned further = 0;
+
+		o.rounds = 4;
+		o.large = true;
+		for (uint64_t seed = 70001 + 1000 * i; seed % 1000 <= 25; seed++) {
+			cr_assert_eq(broken(seed, 1, o), 0);
+			further += crash_counts.further;
+		}
+		cr_assert_gt(further, 100, "kind %u: %u", i, further);
+	}
+}
+
+Test(store_crash, becomes_large_if_cut_off_at_every_operation)
+{
+	unsigned operations = 0, further = 0;
+
+	for (uint64_t seed = 1; operations < 200; seed++) {
+		struct crash_options o = {.rounds = 1, .snapshots = true, .large = true};
+
+		do {
+			o.crash_at++;
+			cr_assert_eq(broken(seed, 1, o), 0, "at operation %" PRIu64, o.crash_at);
+			further += crash_counts.further;
+			operations++;
+		} while (crash_counts.cut_at);
+	}
+	cr_assert_gt(further, 100);
+}
+
 /* The tests of the test. */
+Test(store_crash, finds_a_further_data_file_that_is_not_synced, PLANTS)
+{
+	const struct crash_options o = {.rounds = 4, .large = true, .bug = STORE_BUG_ONE_FILE_SYNCED};
+
+	cr_assert_gt(broken(1, 20, o), 0);
+}
+
 Test(store_crash, finds_a_failed_sync_tried_again, PLANTS)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .sync_fails = true,

@@ -348,7 +348,7 @@ Test(store_damage, goes_on_without_free_space_of_which_the_record_is_rotten)
 
 	write_at(0, 1);
 	cr_assert_eq(rig_checkpoint(&rig), 0);
-	size = rig.disk->ops->size(rig.store->data);
+	size = data_pages(rig.store) * PAGE_BYTES;
 	spoil("A", 1);
 	cr_assert_eq(rig_crash(&rig), 0);
 	cr_assert_eq(store_space_lost(rig.store), size);

@@ -4,7 +4,7 @@
 #include "common/base/mem.h"
 #include "common/base/random.h"
 #include "common/kv/kv_ops.h"
-#include "core-server/store/format/format.h"
+#include "core-server/store/space/bitmap.h"
 #include "tests/unit/store/suite.h"
 
 #define FILE 42
@@ -50,6 +50,23 @@ static void model_alloc(struct model *m)
 	memset(m->used + best_at, 1, best);
 }
 
+static void model_take_last(struct model *m)
+{
+	const uint32_t least = 16, most = least + some(m, 20000);
+	uint32_t end = m->pages, run = 0;
+	struct grains taken = {0};
+
+	for (uint32_t p = m->pages; p-- > 0 && run < most && (!m->used[p] || run < least);) {
+		run = m->used[p] ? 0 : run + 1;
+		end = m->used[p] ? p : end;
+	}
+	run = run < least ? 0 : run;
+	cr_assert_eq(space_take_last(&m->store, least, most, &taken), run);
+	cr_assert(!run || (taken.n == 1 && taken.v[0].loc == end - run));
+	memset(m->used + end - run, 1, run);
+	mem_free(taken.v);
+}
+
 static void model_free(struct model *m)
 {
 	const uint32_t from = (uint32_t)random_below(&m->random, m->pages), most = some(m, m->pages - from);
@@ -82,7 +99,8 @@ Test(store_allocator, takes_the_first_run_that_fits_or_else_the_longest)
 		struct model *m = mem_new(sizeof(*m));
 
 		random_seed(&m->random, seed);
-		space_init(&m->store, 0);
+		m->store.config.file_pages = DATA_FILE_PAGES;
+		space_init(&m->store, 0, false);
 		for (unsigned i = 0; i < 3000; i++) {
 			if (i % 25 == 0 && m->pages < MODEL_PAGES) {
 				m->pages += some(m, MODEL_PAGES - m->pages);
@@ -90,6 +108,8 @@ Test(store_allocator, takes_the_first_run_that_fits_or_else_the_longest)
 			}
 			if (i % 500 == 499)
 				model_restart(m);
+			if (i % 40 == 0)
+				model_take_last(m);
 			if (random_below(&m->random, 2 + seed) == 0)
 				model_alloc(m);
 			else
@@ -104,6 +124,36 @@ Test(store_allocator, takes_the_first_run_that_fits_or_else_the_longest)
 	}
 }
 
+Test(store_allocator, finds_runs_in_any_segment_and_over_their_borders)
+{
+	const uint64_t pages = 5 * (uint64_t)SEGMENT_PAGES + 9;
+	struct store *s = mem_new(sizeof(*s));
+	struct grains taken = {0};
+	uint64_t loc;
+
+	s->config.file_pages = DATA_FILE_PAGES;
+	space_init(s, 0, false);
+	for (uint64_t at = 0; at < pages; at = s->space.pages) {
+		space_set_pages(s, MIN(at + SEGMENT_PAGES / 2 + 1, pages));
+		space_mark(s, at, s->space.pages - at);
+		if (at == 0)
+			space_unmark(s, 7, 20);
+	}
+	space_unmark(s, 2 * SEGMENT_PAGES - 30, 100);
+	space_unmark(s, 4 * SEGMENT_PAGES - 10, 20);
+	space_unmark(s, pages - 15, 15);
+	cr_assert_eq(space_take_last(s, 16, 1000, &taken), 20);
+	cr_assert_eq(taken.v[0].loc, 4 * SEGMENT_PAGES - 10);
+	s->space.reserved = 1000;
+	cr_assert(space_alloc(s, 200, &loc) == 100 && loc == 2 * SEGMENT_PAGES - 30);
+	cr_assert(space_alloc(s, 200, &loc) == 20 && loc == 7);
+	cr_assert_eq(space_take_last(s, 16, 1000, &taken), 0);
+	cr_assert(space_alloc(s, 200, &loc) == 15 && loc == pages - 15);
+	mem_free(taken.v);
+	space_fini(s);
+	mem_free(s);
+}
+
 /* --- requests for the data file --- */
 
 static const struct disk_ops *plain;
@@ -113,8 +163,8 @@ static uint8_t bytes[BYTES];
 
 static void count(struct disk *d, struct disk_req *r)
 {
-	reads += r->op == DISK_READ && r->file == rig.store->data;
-	writes += r->op == DISK_WRITE && r->file == rig.store->data;
+	reads += r->op == DISK_READ && r->file == rig.store->data.file[0];
+	writes += r->op == DISK_WRITE && r->file == rig.store->data.file[0];
 	plain->submit(d, r);
 }
 

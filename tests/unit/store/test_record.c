@@ -36,7 +36,8 @@ static struct change some_change(void)
 				.pages = (uint16_t)(1 + random_below(&rnd, 20)),
 				.kind = (enum run_kind)random_below(&rnd, is_of_history(c.op) ? 5 : 4),
 				.keep = random_u64(&rnd),
-				.loc = (uint32_t)random_u64(&rnd),
+				.loc = loc_make(random_below(&rnd, 2) * random_below(&rnd, DATA_FILES_MAX),
+				                (uint32_t)random_below(&rnd, DATA_FILE_PAGES - 20)),
 			};
 			at = (uint16_t)(at + c.runs[i].pages + random_below(&rnd, 3));
 			c.data_pages += c.runs[i].kind == RUN_ZERO ? 0 : c.runs[i].pages;

@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "common/kv/kv_behind.h"
 #include "common/kv/kv_ops.h"
+#include "core-server/store/state.h"
 #include "tests/unit/store/suite.h"
 
 #define FILE 42
@@ -157,20 +158,25 @@ static uint64_t free_now(void)
 }
 
 /* P8: the data file has taken the whole disk and keeps it, but the index can grow again. */
-Test(store_space, was_full_and_is_empty_again)
+static void fill_and_empty(uint32_t file_pages)
 {
 	static struct kv_ops ops; /* for the teardown, too */
+	struct store_config c = config;
 	uint64_t before;
 	unsigned files;
 
+	c.file_pages = file_pages;
 	rig_fini(&rig);
-	rig_init(&rig, 1, SHARED_BYTES, &config);
+	rig_init(&rig, 1, SHARED_BYTES, &c);
 	index_holds = 0;
 	ops = *rig.kv->ops;
 	ops.hold = shared_hold;
 	ops.held = shared_held;
 	rig.kv->ops = &ops;
 	cr_assert_eq(rig_open(&rig), 0);
+	if (file_pages)
+		store_make_large(rig.store);
+	rig_run(&rig);
 	before = free_now();
 	for (unsigned round = 0; round < 3; round++) {
 		files = fill_disk();
@@ -187,6 +193,22 @@ Test(store_space, was_full_and_is_empty_again)
 		if (round == 1)
 			cr_assert_eq(rig_crash(&rig), 0);
 	}
+}
+
+Test(store_space, was_full_and_is_empty_again)
+{
+	fill_and_empty(0);
+}
+
+Test(store_space, gives_back_and_takes_again_in_several_data_files)
+{
+	const struct grains *holes;
+
+	fill_and_empty(SHARED_BYTES / PAGE_BYTES / DATA_FILES_MAX + 1);
+	cr_assert_eq(rig_crash(&rig), 0);
+	holes = &rig.store->space.holes.given;
+	cr_assert(holes->n > 1 && loc_file(holes->v[holes->n - 1].loc) > 0);
+	cr_assert_neq(loc_file(holes->v[0].loc), loc_file(holes->v[holes->n - 1].loc));
 }
 
 static unsigned granted_done;

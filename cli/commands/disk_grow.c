@@ -1,0 +1,230 @@
+/* disk grow: lets a core server that began with a limit of 16 TiB use the rest of its disk. */
+#include "cli/commands/commands.h"
+
+#include "common/base/clock.h"
+#include "common/topology/capacity.h"
+#include "common/wire/level.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PAUSE (100 * NSEC_MSEC)
+#define GAIN_LEAST ((uint64_t)1 << 30) /* the unit of weights in the map */
+#define MEMORY_OF_SERVER ((uint64_t)1 << 30)
+#define MEMORY_SHARE 4096 /* of the data: 0.25 GiB for each TiB */
+#define INDEX_SHARE 50
+
+/* The answer to the verb `grow`. */
+struct store_size {
+	uint64_t total, total_grown;
+	uint64_t capacity; /* as configured; 0: the whole file system */
+	bool large;        /* its format is raised, */
+	bool done;         /* ... and the cluster has its new size */
+};
+
+struct plan {
+	const struct status_server *server;
+	uint64_t before, after;
+	uint64_t moves, memory;
+};
+
+/* By its id, or by its name on this machine. NULL, with a message, if there is none. */
+static const struct status_server *find_core(const struct ctl *c, const struct cluster_status *status,
+                                             const char *which)
+{
+	const struct status_server *server = NULL;
+	char *end;
+	unsigned long id = strtoul(which, &end, 10);
+
+	id = *end || id > UINT32_MAX ? 0 : id;
+	for (unsigned i = 0; i < c->config->servers; i++)
+		if (strcmp(c->config->here[i].name, which) == 0)
+			id = c->config->here[i].id;
+	if (id != 0)
+		server = status_find(status, (server_id_t)id);
+	if (server && server->kind == SERVER_CORE)
+		return server;
+	fprintf(stderr,
+	        "distcloud: %s is no core server's id, and no disk's name on this machine; see distcloud disk "
+	        "list\n",
+	        ctl_shown(which));
+	return NULL;
+}
+
+static bool ask_size(struct ctl *c, const struct status_server *server, bool start, struct store_size *out)
+{
+	json_t *args = json_pack("{s:b}", "start", start), *reply = NULL;
+	const int rc = ask(c->ask, server->id, server->addr, server->id, "grow", args, c->timeout, &reply);
+
+	ctl_escape_answer(c, reply);
+	*out = (struct store_size){.total = ctl_number(reply, "total"),
+	                           .total_grown = ctl_number(reply, "total_grown"),
+	                           .capacity = ctl_number(reply, "capacity"),
+	                           .large = json_is_true(json_object_get(reply, "large")),
+	                           .done = json_is_true(json_object_get(reply, "done"))};
+	if (rc == -EREMOTEIO || rc == -EPERM)
+		fprintf(stderr, "distcloud: core server %" PRIu32 " refuses: %s\n", server->id,
+		        rc == -EPERM ? ask_why(c->ask) : ctl_text(reply, "error"));
+	else if (rc < 0)
+		fprintf(stderr,
+		        "distcloud: core server %" PRIu32 " at %s does not answer (%s): start it, and repeat "
+		        "this command\n",
+		        server->id, server->addr, err_text(rc));
+	json_decref(reply);
+	json_decref(args);
+	return rc == 0;
+}
+
+/* Within a site blocks are placed by capacity, so the server gets what its share of the site rises by. Where
+ * the site has several replicas of a block, these keep apart, and less moves. */
+static uint64_t bytes_to_move(const struct cluster_status *status, const struct plan *p)
+{
+	double others = 0, used = 0;
+
+	if (!state_is_in_service(p->server->state))
+		return 0;
+	FOR_EACH_IN(s, &status->servers) {
+		const uint64_t taken = s->total - MIN(s->free, s->total);
+
+		if (s->kind != SERVER_CORE || strcmp(s->site, p->server->site) != 0)
+			continue;
+		used += (double)(taken - MIN(taken, capacity_reserve(s->total)));
+		others += s != p->server && state_is_in_service(s->state) ? (double)s->total : 0;
+	}
+	if (others == 0)
+		return 0;
+	return (uint64_t)(used *
+	                  (others / (others + (double)p->before) - others / (others + (double)p->after)));
+}
+
+static uint64_t memory_for(uint64_t total)
+{
+	return MEMORY_OF_SERVER + total / MEMORY_SHARE;
+}
+
+static void print_plan(FILE *f, const struct plan *p)
+{
+	fprintf(f, "core server %" PRIu32 " in %s grows from %s to %s, which cannot be undone:\n",
+	        p->server->id, p->server->site, ctl_size_text(p->before), ctl_size_text(p->after));
+	if (p->moves)
+		fprintf(f, "  up to about %s move to it from the other disks of its site, in the background\n",
+		        ctl_size_text(p->moves));
+	else
+		fputs("  no data is expected to move\n", f);
+	fprintf(f, "  when it is full it needs %s of memory instead of %s, if its index is on flash\n",
+	        ctl_size_text(p->memory), ctl_size_text(memory_for(p->before)));
+	fprintf(f, "  its index may grow to about %s; see reference/hardware.md\n",
+	        ctl_size_text(p->after / INDEX_SHARE));
+}
+
+static void say_no_gain(FILE *f, const struct plan *p, const struct store_size *size)
+{
+	fprintf(f, "nothing to do: core server %" PRIu32 " has %s, ", p->server->id,
+	        ctl_size_text(size->total));
+	if (size->total + GAIN_LEAST > CAPACITY_LARGE_MAX)
+		fputs("the most that a core server stores\n", f);
+	else if (size->capacity && size->total + GAIN_LEAST > size->capacity)
+		fputs("the capacity in its configuration. For more, raise that, restart the server, and repeat "
+		      "this command\n",
+		      f);
+	else
+		fputs("all that its file system gives\n", f);
+}
+
+static bool grow(struct ctl *c, const struct status_server *server, struct store_size *size)
+{
+	const nsec_t end = clock_boottime() + c->timeout;
+
+	while (ask_size(c, server, true, size)) {
+		if (size->done)
+			return true;
+		if (clock_boottime() >= end) {
+			fprintf(stderr,
+			        "distcloud: core server %" PRIu32 " goes on by itself, but %s: see distcloud "
+			        "status, and repeat this command\n",
+			        server->id,
+			        size->large ? "the leader does not have its new size yet"
+			                    : "could not write its index yet");
+			break;
+		}
+		ask_pause(c->ask, PAUSE);
+	}
+	return false;
+}
+
+static enum ctl_exit print_result(const struct plan *p, bool changed)
+{
+	json_t *o = json_pack("{s:I, s:b, s:I, s:I, s:I, s:I}", "server", (json_int_t)p->server->id, "changed",
+	                      changed, "total_before", (json_int_t)p->before, "total", (json_int_t)p->after,
+	                      "bytes_to_move", (json_int_t)p->moves, "memory", (json_int_t)p->memory);
+	const enum ctl_exit code = ctl_print_json(o);
+
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *status,
+                               const struct status_server *server)
+{
+	FILE *f = c->json ? stderr : stdout;
+	struct plan p = {.server = server};
+	struct store_size size;
+
+	if (!ask_size(c, server, false, &size))
+		return CTL_FAILED;
+	if (size.large && !size.done && !grow(c, server, &size)) /* an earlier call was interrupted */
+		return CTL_FAILED;
+	p.before = size.total;
+	p.after = size.total_grown < size.total + GAIN_LEAST ? size.total : size.total_grown;
+	p.memory = memory_for(p.after);
+	if (p.after == p.before) {
+		say_no_gain(f, &p, &size);
+		return c->json ? print_result(&p, false) : CTL_OK;
+	}
+	p.moves = bytes_to_move(status, &p);
+	print_plan(f, &p);
+	if (!ctl_confirm(c))
+		return CTL_DEGRADED;
+	if (!grow(c, server, &size))
+		return CTL_FAILED;
+	p.after = size.total;
+	fprintf(f,
+	        "core server %" PRIu32 " has %s. New files use that at once; distcloud rebalance status says "
+	        "when the others move\n",
+	        server->id, ctl_size_text(size.total));
+	return c->json ? print_result(&p, true) : CTL_OK;
+}
+
+static enum ctl_exit run(struct ctl *c, const char *which)
+{
+	struct cluster_status *status = ctl_get_status(c);
+	const struct status_server *server = status ? find_core(c, status, which) : NULL;
+	enum ctl_exit code = CTL_FAILED;
+
+	if (server && status->level < LEVEL_LARGE_STORES)
+		fprintf(stderr,
+		        "distcloud: this needs level %d (distcloud %s), and the cluster is at level %" PRIu64
+		        ": upgrade all servers, and run distcloud upgrade --finish\n",
+		        LEVEL_LARGE_STORES, level_version(LEVEL_LARGE_STORES), status->level);
+	else if (server)
+		code = grow_core(c, status, server);
+	status_free(status);
+	return code;
+}
+
+const struct command command_disk_grow = {
+	.words = "disk grow",
+	.operands = "SERVER",
+	.summary = "let a core server of an earlier release use more than 16 TiB",
+	.help = "usage: distcloud disk grow [--yes] SERVER\n\n"
+		"Lets a core server that joined before 0.5.0 use all of its disk, up to 128 TiB.\n"
+		"SERVER is its id, or the name of a disk of this machine, such as core2. It goes on serving,\n"
+		"and data is rebalanced as after disk add. This cannot be undone.\n"
+		"The command shows how much will move and the memory that the server needs, and asks; --yes\n"
+		"answers for a script. Exit code 1 if the answer is no. If it is interrupted, repeat it.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_yes),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = run,
+};

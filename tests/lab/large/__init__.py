@@ -1,0 +1,1 @@
+"""Kills, bad disks and links; restore and rescue."""
