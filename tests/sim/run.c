@@ -66,7 +66,7 @@ static void shape_previous(struct shape *s, const struct run_options *o)
 	if (o->scenario || o->hostile || o->lasting)
 		return;
 	s->previous = o->upgrade ? o->seed % 2 == 0 : !s->upgrade && o->seed % 11 == 0;
-	s->earlier = o->seed % 3 == 2;
+	s->earlier = shape_draw_earlier(o->seed);
 	s->old_programs |= s->previous && !o->upgrade;
 }
 

@@ -81,7 +81,7 @@ static void draw_servers(struct shape *s, struct random *r)
 	s->hints = HAS(s, VOTES) && one_in(r, 4) ? 1 : s->hints;
 	s->upgrade = s->old_programs = HAS(s, UPGRADE);
 	s->previous = s->upgrade && (s->small || HAS(s, PROJECTS) || HAS(s, RESTORE) || !one_in(r, 3));
-	s->earlier = s->seed % 3 == 2;
+	s->earlier = shape_draw_earlier(s->seed);
 	s->projects = HAS(s, PROJECTS);
 	s->members = s->projects;
 	s->restarts = HAS(s, RESTARTS);

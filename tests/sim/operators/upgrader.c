@@ -70,7 +70,12 @@ static struct node *next_old(struct cluster *c)
 /* In some runs a server gets each release in turn, so three of them meet. */
 static unsigned next_release(const struct node *n)
 {
-	return n->c->shape.seed % 4 == 3 ? MIN(n->installed + 1u, (unsigned)WIRE_LEVEL) : WIRE_LEVEL;
+	const struct shape *s = &n->c->shape;
+	const unsigned next = MIN(n->installed + 1u, (unsigned)WIRE_LEVEL);
+
+	if (s->seed % 4 != 3 || (next == 28 && s->mixed && s->seed < SEED_OF_LEVEL_28))
+		return WIRE_LEVEL;
+	return next;
 }
 
 static void step(struct upgrade_event *u)

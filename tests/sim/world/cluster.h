@@ -100,6 +100,22 @@ struct shape {
 	bool regions;               /* some sites are neighbours, and the others that far from them */
 };
 
+#define SEED_OF_LEVEL_28 1000500000 /* the kept seeds below it are runs without programs of level 28 */
+
+/* A seed's `earlier`. No kept seed below that bound is 3 modulo 5. */
+static inline uint8_t shape_draw_earlier(uint64_t seed)
+{
+	if (seed % 5 == 3 || (seed >= SEED_OF_LEVEL_28 && seed % 5 < 2))
+		return 0;
+	return seed % 3 == 2 ? 2 : 1;
+}
+
+/* With `previous`, the servers begin with the last release that lacks that level. */
+static inline void shape_begin_below(struct shape *s, unsigned level)
+{
+	s->earlier = (uint8_t)(WIRE_LEVEL - level);
+}
+
 /* Of the programs that the servers begin with. */
 static inline unsigned shape_first_level(const struct shape *s)
 {

@@ -1,4 +1,5 @@
 /* QEMU's locks at random: migrations that have to succeed, and races through faults that only one may win. */
+#include "common/locks/qemu.h"
 #include "tests/sim/clients/racers.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/scenarios/migration/steps.h"
@@ -12,11 +13,12 @@ static unsigned draw(struct cluster *c, unsigned below)
 	return (unsigned)random_below(&c->w.stream[STREAM_OPERATOR], below);
 }
 
-/* One run in four has the previous release's level, and so no turns. */
+/* One run in four has a level without turns. */
 void shape_migrations(struct shape *s)
 {
 	shape_migration(s);
 	s->old_programs = s->previous = s->seed % 4 == 1;
+	shape_begin_below(s, LEVEL_TURNS);
 	s->wan_ms_max = 50;
 	s->regions = true;
 }

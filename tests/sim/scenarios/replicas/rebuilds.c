@@ -133,7 +133,7 @@ void shape_rebuild_upgrade(struct shape *s)
 {
 	shape_local_two_cores(s);
 	s->old_programs = s->previous = s->upgrade = true;
-	s->earlier = 0;
+	shape_begin_below(s, LEVEL_REBUILD);
 }
 
 static void roll(struct unattended *u, unsigned level, bool hints_too)

@@ -21,6 +21,7 @@ void shape_scrub(struct shape *s)
 void shape_scrub_upgrade(struct shape *s)
 {
 	shape_upgrade(s);
+	shape_begin_below(s, LEVEL_SCRUBS);
 	s->cores_per_site = 2;
 }
 
