@@ -1,5 +1,6 @@
 """The servers' directories that are kept of earlier releases, and a cluster on them."""
 
+import glob
 import json
 import os
 
@@ -7,6 +8,7 @@ from lab import folders
 from lab.posix.posix_acls import ACCESS, DEFAULT
 from lab.posix.posix_calls import expect, read, write
 from lab.released.released_dump import WHOLE_MAX
+from lab.released.released_upkeep import JOBS
 from cluster import Cluster, run
 
 KEPT = os.path.join(folders.TESTS, "released")
@@ -28,7 +30,7 @@ def archive(name):
 
 
 def configurations(cluster):
-    return [s.config for s in cluster.servers] + [os.path.join(cluster.root, "distcloud.conf")]
+    return [s.config for s in cluster.servers] + [os.path.join(cluster.root, "distcloud.conf"), *glob.glob(f"{cluster.root}/{JOBS}")]
 
 
 def replace(paths, old, new):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Today's servers, started on the directories and configuration of a release, show exactly the tree that the release
-showed, and everything in it can be written on. Its schedules and its chain of exports go on. `upgrade --finish` and a power
-cut change nothing in it. released_make.py makes such directories.
+showed, and everything in it can be written on. Its schedules and its chain of exports go on, and so do its trash, nightly
+backups and mail. `upgrade --finish` and a power cut change nothing in it. released_make.py makes such directories.
 
 usage: released.py BINDIR DIRECTORY NAME      # released/NAME.tar.xz beside this file, such as 8171c3a-killed
 """
@@ -14,9 +14,10 @@ import sys
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.posix.posix_acls import ACCESS, DEFAULT
 from lab.posix.posix_calls import Opened, expect, read, write
+from lab.released import released_upkeep
 from lab.released.kept import CAPABILITY, PROJECT, PROJECT_SETTINGS, archive, check_variety, kept_cluster, kept_dump, unpack
-from lab.released.released_dump import PAGE, compare, digest, dump, path_of
-from lab.released.released_images import TOP, Found
+from lab.released.released_dump import compare, digest, dump, path_of
+from lab.released.released_images import TOP, Found, with_holes_of_clones
 from cluster import Failure, main_guard, run
 
 MORE = b"written after the upgrade"
@@ -87,22 +88,6 @@ def remove_all(a, b):
     expect("what is left", os.listdir(b), [])
 
 
-def with_holes_of_clones(tree, found, mount):
-    """0.3.0 showed what a clone had punched as data, and let a clone look full. Only zeros may have become holes."""
-    def pages(entry):
-        return {at for start, end in entry["extents"] for at in range(start, end, PAGE)}
-
-    tree = dict(tree)
-    for key, then in tree.items():
-        if key.startswith(f"./{TOP}/clones/") and "extents" in then and "extents" in (now := found.get(key, {})):
-            data = read(f"{mount}/{key}")
-            if pages(now) <= pages(then) and not any(any(data[at:at + PAGE]) for at in pages(then) - pages(now)):
-                tree[key] = {**tree[key], "extents": now["extents"]}
-            if now["blocks"] == then["blocks"] - PAGE // 512 and then["blocks"] * 512 == then["size"]:
-                tree[key] = {**tree[key], "blocks": now["blocks"]}
-    return tree
-
-
 def test(cluster):
     unpack(cluster, archive(sys.argv[3]))
     tree = kept_dump(cluster)
@@ -115,17 +100,23 @@ def test(cluster):
     cluster.wait_mounted()
     first, second, third = (cluster.mount(site) for site in cluster.sites)
     found = dump(third)
-    compare("after the upgrade", found, with_holes_of_clones(tree, found, third))
+    upkeep = f"./{released_upkeep.TOP}" in tree and released_upkeep.Continued(cluster)
+    compare("after the upgrade", found, tree if upkeep else with_holes_of_clones(tree, found, third))
     check_identities(cluster)
     images = f"./{TOP}" in tree and Found(cluster, tree)
     if images:
         images.as_left(killed=sys.argv[3].endswith("killed"))
         images.write_on()
-    write_on({key: e for key, e in tree.items() if not key.startswith(f"./{TOP}/")}, first, second)
+    write_on({key: e for key, e in tree.items() if not key.startswith((f"./{TOP}/", f"./{released_upkeep.TOP}/"))},
+             first, second)
+    if upkeep:
+        upkeep.as_left()
     cluster.wait_healthy()
     finish(cluster, third, second)
     if images:
         images.write_on()
+    if upkeep:
+        upkeep.after_finish()
     if f"./{PROJECT}" in tree:
         remove_project(cluster)
     remove_all(third, first)

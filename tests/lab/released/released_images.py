@@ -47,6 +47,13 @@ class FoundDisk(Disk):
         self.taken = {name: read(self.of(name)) for name in names(cluster, self.at())}
 
 
+def clock_of(day):
+    """Variables that put a process at noon of that day."""
+    (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    return {"LD_PRELOAD": f"{library} libc.so.6", "FAKETIME": f"@{day} 12:00:00", "TZ": "UTC",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
+
+
 def export(disk, name, since):
     return snapshot(disk.cluster, "export", disk.of(name), *(["--since", disk.of(since)] if since else []),
                     "--to", f"{disk.cluster.root}/{EXPORTS}/{name}.qcow2")
@@ -133,10 +140,7 @@ class Written:
 
     def turn(self, disk, when, *words):
         """In the past, so that every later clock finds the schedule overdue."""
-        (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        note_turn(disk, *snapshot(self.cluster, *words, env={
-            "LD_PRELOAD": f"{library} libc.so.6", "FAKETIME": f"@{when} 12:00:00", "TZ": "UTC",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}))
+        note_turn(disk, *snapshot(self.cluster, *words, env=clock_of(when)))
 
     def with_schedules(self):
         disk, top = self.new("backed-up/disk"), f"{self.cluster.mount(self.cluster.sites[1])}/{TOP}"
@@ -184,6 +188,22 @@ class Written:
 
 
 # --- by today's programs ---
+
+def with_holes_of_clones(tree, found, mount):
+    """0.3.0 showed what a clone had punched as data, and let a clone look full. Only zeros may have become holes."""
+    def pages(entry):
+        return {at for start, end in entry["extents"] for at in range(start, end, PAGE)}
+
+    tree = dict(tree)
+    for key, then in tree.items():
+        if key.startswith(f"./{TOP}/clones/") and "extents" in then and "extents" in (now := found.get(key, {})):
+            data = read(f"{mount}/{key}")
+            if pages(now) <= pages(then) and not any(any(data[at:at + PAGE]) for at in pages(then) - pages(now)):
+                tree[key] = {**tree[key], "extents": now["extents"]}
+            if now["blocks"] == then["blocks"] - PAGE // 512 and then["blocks"] * 512 == then["size"]:
+                tree[key] = {**tree[key], "blocks": now["blocks"]}
+    return tree
+
 
 def overdue(cluster):
     return any(check["code"] == "schedule-stopped" for check in cluster.status()["checks"])

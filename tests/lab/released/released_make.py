@@ -6,6 +6,7 @@ usage: released_make.py COMMIT stopped|killed DIRECTORY [SEED]     # writes rele
 The release is built from the repository's history. The dump that is kept with the directories is what the same
 release shows on a copy of them. A release that has projects also writes a smaller tree into one, and its servers keep
 images of the catalog. One that has snapshots also writes what released_images.py describes, which needs libfaketime.
+One that has a trash also does what released_upkeep.py describes.
 """
 
 import contextlib
@@ -25,6 +26,7 @@ from lab.released.kept import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, arch
 from lab.released.released_dump import compare, content, dump
 from lab.released.released_images import EXPORTS, ONLY_LOGGED, Written
 from lab.released.released_tree import Tree
+from lab.released.released_upkeep import MACHINE, Prepared
 from cluster import Failure, clear, main_guard, run
 
 ROUNDS = 3
@@ -37,6 +39,9 @@ def stop(cluster, tree, images):
     tree.leave_open()
     tree.last_changes()
     cluster.wait_healthy()
+    for server in cluster.of("access"):
+        server.stop()
+    time.sleep(2)     # a hint server's catalog, which a rescue reads, follows its log within half a second
     if cluster.stop(60):
         raise Failure("some servers did not stop")
     tree.unsynced.clear()     # a clean stop loses nothing
@@ -83,6 +88,7 @@ def write(cluster, twins):
     for site in cluster.sites if has_projects else ():
         cluster.of("hint", site)[0].options["backup_every"] = "1s"
         cluster.of("core", site)[0].options["machine"] = f"{site}-1"     # instead of this host's name
+    upkeep = "trash" in cluster.distcloud("--help") and Prepared(cluster)
     cluster.start()
     cluster.wait_healthy()
     os.umask(0o022)
@@ -94,6 +100,8 @@ def write(cluster, twins):
     tree.begin()
     for _ in range(ROUNDS - 1):
         tree.round()
+    if upkeep:
+        upkeep.go_on(reboots=HOW == "killed")
     {"stopped": stop, "killed": kill}[HOW](cluster, tree, images)
     for fd in tree.open + ([images.fd] if images and images.fd else []):
         with contextlib.suppress(OSError):     # its mount is dead
@@ -111,7 +119,8 @@ def pack(cluster, path):
     for place, _, names in os.walk(cluster.root):
         for name in {"data", "journal", "votes.log"}.intersection(names):
             run(["fallocate", "--dig-holes", os.path.join(place, name)])     # zeros that were written
-    paths = configurations(cluster) + [s.directory for s in cluster.servers] + glob.glob(f"{cluster.root}/{EXPORTS}")
+    paths = [path for path in configurations(cluster) if path.endswith(".conf")] + [s.directory for s in cluster.servers]
+    paths += [path for name in (EXPORTS, MACHINE) for path in glob.glob(f"{cluster.root}/{name}")]
     run(["tar", "--create", "--sparse", "--exclude=lock.mdb", "--sort=name", "--numeric-owner", "--file", path,
          "--directory", cluster.root, *(os.path.relpath(p, cluster.root) for p in paths)])
 
