@@ -3,7 +3,8 @@
 each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
 nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
 file again. From 0.3.0 on, a QEMU writes by NBD too, one writer has local durability, and snapshots and clones are made at each
-stage. With an earlier release these are refused before the finish, and work after it on the same mount.
+stage. With an earlier release these are refused before the finish, and work after it on the same mount. From 0.4.0 on, each stage
+restores what the one before has put into the trash, and the commands of both releases take turns in one chain of backups.
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
        upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
@@ -21,11 +22,11 @@ import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.nbd import nbd_lab
-from lab.released.upgrading import (HAS_KEEPER, HAS_SNAPSHOTS, LEVEL_REPORTS, NEW_LEVEL, NEW_VERSION, OLD_LEVEL, PROGRAMS,
-                                    RELEASE, STAND_INS, TIMED, Load, expect, find_programs, follow, go_back, install,
-                                    log_of, restart, safe_plan, start_old, stop_and_start, survives_kill)
+from lab.released.upgrading import (HAS_KEEPER, HAS_SNAPSHOTS, HAS_TRASH, LEVEL_REPORTS, NEW_LEVEL, NEW_VERSION, OLD_LEVEL,
+                                    PROGRAMS, RELEASE, STAND_INS, TIMED, Load, expect, find_programs, follow, go_back,
+                                    install, log_of, restart, safe_plan, start_old, stop_and_start, survives_kill)
 from lab.restart import successors
-from lab.snapshots import images
+from lab.snapshots import backing_up, images
 import workload
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
@@ -182,6 +183,32 @@ def has_one_writer(cluster, load):
     expect("lock" in said, said)
 
 
+class Upkeep:
+    """A guest that is backed up, and then lies in the trash until the next stage."""
+
+    def __init__(self, cluster):
+        cluster.distcloud("policy", "set", "--trash", "7d")
+        self.cluster, self.runs = cluster, {}
+        self.disk, self.target = images.Image(cluster, "/guest/disk", images.MIB), backing_up.new_target(cluster, "target")
+
+    def goes_on(self, release):
+        """By the commands of the "old" or the "new" one."""
+        cluster, guest = self.cluster, os.path.dirname(self.disk.at())
+        cluster.bindir = PROGRAMS[release if RELEASE else "new"]
+        if self.runs:
+            cluster.distcloud("trash", "restore", "/guest")
+            self.disk.check(1)
+        self.disk.scribble(3)
+        (row,) = backing_up.backup(cluster, "run", guest, "--to", self.target)
+        expect(row["new_chain"] == (None if self.runs else "first"), f"the {release} command has made {row}")
+        self.runs[row["run"]] = backing_up.content(self.disk)
+        backing_up.backup(cluster, "verify", self.target)
+        for name, content in self.runs.items():
+            backing_up.restores(cluster, self.target, "guest", name, content, by_qemu=False)
+        shutil.rmtree(guest)
+        cluster.bindir = PROGRAMS["new"]
+
+
 def features_at(stage, cluster, load, server):
     """Before the finish, the cluster has those of the old release."""
     if not HAS_SNAPSHOTS:
@@ -209,6 +236,8 @@ def rolling(cluster):
         load.start("NBD", NbdWriter(kept, "image-nbd"))
         set_local(cluster, load, kept)
     features_at("old", cluster, load, kept)
+    if upkeep := HAS_TRASH and Upkeep(cluster):
+        upkeep.goes_on("old")
     for server in cluster.servers:
         install(server, "new")
     order = [s.kind for s in follow(cluster, load)]
@@ -227,11 +256,15 @@ def rolling(cluster):
         stop_and_start(cluster, load, remounted)
 
     features_at("new", cluster, load, kept)
+    if upkeep:
+        upkeep.goes_on("new")
     back = cluster.servers if ALL_GO_BACK else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
     if RELEASE and HAS_KEEPER:
         survives_kill(load, remounted, "new")
     features_at("back", cluster, load, kept)
+    if upkeep:
+        upkeep.goes_on("old")
     finish_is_refused(cluster, back[0])
     for server in back:
         install(server, "new")
@@ -259,6 +292,8 @@ def rolling(cluster):
     snapshots_work(cluster, load, kept, "finished")
     if HAS_SNAPSHOTS:
         has_one_writer(cluster, load)
+    if upkeep:
+        upkeep.goes_on("new")
     load.verify()
 
 

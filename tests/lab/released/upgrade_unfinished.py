@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.released import upgrading
 from lab.released.kept import archive, kept_cluster, kept_dump, unpack
 from lab.released.released_dump import compare, dump
+from lab.released.released_images import TOP, with_holes_of_clones
 from lab.released.upgrading import NEW_LEVEL, expect
 from cluster import main_guard
 
@@ -20,8 +21,10 @@ FIRST_LEVEL = upgrading.RELEASES[FIRST]
 
 
 def lasting(tree):
-    """The writers change the root's times. A page that never reached a disk counts until its file is recovered."""
-    return {key: {**e, "blocks": 0} if e.get("extents") == [] else e for key, e in tree.items() if key != "."}
+    """The writers change the root's times. A page that never reached a disk counts until its file is recovered, and the file
+    with the intent log has a page too many until then."""
+    return {key: {**e, "blocks": 0} if e.get("extents") == [] or key == f"./{TOP}/local/disk" else e
+            for key, e in tree.items() if key != "."}
 
 
 def test(cluster):
@@ -31,7 +34,9 @@ def test(cluster):
         upgrading.install(server, "old")
         server.start()
     cluster.wait_mounted()
-    compare("under the release in between", dump(cluster.mount(cluster.sites[0])), tree)
+    found = dump(mount := cluster.mount(cluster.sites[0]))
+    tree = with_holes_of_clones(tree, found, mount)
+    compare("under the release in between", found, tree)
     cluster.wait_healthy()
     load = upgrading.Load(cluster)
     step = upgrading.safe_plan(cluster)

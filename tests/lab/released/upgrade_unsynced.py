@@ -46,8 +46,11 @@ def takes_over(cluster, which):
     for core in cluster.of("core"):
         core.start()
     os.fsync(fd)
-    expect(last_known(server.mount) is None if which == "new" else error_of(server.mount) == errno.ENOTTY,
-           f"the {which} program does not refuse a listing that the cluster's level lacks")
+    if upgrading.HAS_TRASH:
+        expect(which in last_known(server.mount, depth=1), f"the {which} program does not list the file")
+    else:
+        expect(last_known(server.mount) is None if which == "new" else error_of(server.mount) == errno.ENOTTY,
+               f"the {which} program does not refuse a listing that the cluster's level lacks")
     os.close(fd)
     expect(read(f"{cluster.mount(cluster.sites[1])}/{which}") == wanted, f"the {which} program has stored other data")
 
@@ -99,8 +102,9 @@ def test(cluster):
     cluster.start()
     for which in ("new", "old"):
         takes_over(cluster, which)
-    if sys.argv[3] != "b82d76bf":       # it has no snapshots
+    if upgrading.HAS_SNAPSHOTS:
         replays_retained_pages(cluster)
+    if upgrading.HAS_SNAPSHOTS and not upgrading.HAS_TRASH:
         schedules_stay_local(cluster)
 
 

@@ -18,7 +18,7 @@ from pauses import Pauses
 COMMIT_MAX = 0.5
 SKIPPED = 77
 NEW_LEVEL, NEW_VERSION = 29, "0.5.0"
-LEVEL_REPORTS, LEVEL_SNAPSHOTS = 26, 27
+LEVEL_REPORTS, LEVEL_SNAPSHOTS, LEVEL_TRASH = 26, 27, 28
 STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
 RELEASES = {"b19c7470": 28, "0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
 OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
@@ -26,6 +26,7 @@ OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
 RELEASE = OLD if OLD in RELEASES else None
 HAS_KEEPER = OLD not in ("8171c3a", "4a15d32")
 HAS_SNAPSHOTS = OLD_LEVEL and OLD_LEVEL >= LEVEL_SNAPSHOTS      # and NBD and local durability
+HAS_TRASH = OLD_LEVEL and OLD_LEVEL >= LEVEL_TRASH      # and backups, the cluster's schedules, and listings of what was last known
 TIMED = RELEASE and os.environ.get("TIMED") != "0"
 PROGRAMS = {}    # "old", "new": their directories
 
