@@ -15,6 +15,7 @@ REFUSALS_MIN = 90                         # different pairs of a change and a st
 RECORDS = "mMnvsridcxytlhkoueabfgj"       # the first letters of keys: hint-server/catalog/records/records.h
 LEVEL_RECORDS = "GZzJTqQPNKWXY"           # ... in releases that have levels; votes and restores write V, R and D
 SNAPSHOT_RECORDS = "SLHBpUwF"             # ... from 0.3.0 on
+TRASH_RECORDS = "ACEIO129"                # ... from 0.4.0 on
 AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no log leads to
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved
     new_file_homed new_file_set release stale_run map_site map_server listed_inode raft_entry raft_append_entries
@@ -78,6 +79,7 @@ def gaps_in_log(steps):
     if refusals < REFUSALS_MIN:
         yield f"only {refusals} kinds of refusals"
     wanted = RECORDS + LEVEL_RECORDS * ("op_level" in names.values()) + SNAPSHOT_RECORDS * ("op_snapshot" in names.values())
+    wanted += TRASH_RECORDS * ("op_discard" in names.values())
     yield from (f"no record '{letter}'" for letter in wanted if letter not in written)
 
 
