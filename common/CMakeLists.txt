@@ -9,8 +9,9 @@ dc_library(dc_stats stats/coder.c stats/histogram.c stats/report.c stats/reporte
 dc_library(dc_topology topology/hint_list.c topology/map.c topology/map_wire.c topology/placement.c topology/prefix.c
 	topology/quorums.c topology/shape.c topology/usable.c
 	LIBS dc_base PkgConfig::XXHASH)
-dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_mem.c LIBS dc_base)
-dc_library(dc_kv_lmdb kv/kv_ahead_sys.c kv/kv_lmdb_sys.c LIBS dc_kv_mem dc_file_system PkgConfig::LMDB)
+dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_fetch.c kv/kv_mem.c LIBS dc_base)
+dc_library(dc_kv_lmdb kv/kv_lmdb_sys.c LIBS dc_kv_mem dc_file_system PkgConfig::LMDB)
+dc_library(dc_kv_fetch kv/kv_fetch_uv.c LIBS dc_kv_lmdb PkgConfig::UV)
 dc_library(dc_kv_worker kv/kv_worker_uv.c LIBS dc_kv_mem PkgConfig::UV)
 
 # dc_release(name STATIC|OBJECT level): a library with this_release (base/program.h). Every build looks at the commit.

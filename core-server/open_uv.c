@@ -8,7 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/disk/disk_uring.h"
-#include "common/kv/kv_ahead.h"
+#include "common/kv/kv_fetch.h"
 #include "common/server/data_dir.h"
 #include "common/server/heap_sys.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/base/mem.h"
 #include "common/disk/file_system.h"
-#include "common/kv/kv_ahead.h"
+#include "common/kv/kv_fetch.h"
 #include "common/kv/kv_ops.h"
 #include "common/kv/kv_view.h"
 
@@ -44,7 +44,8 @@ struct kv_lmdb {
 	struct kv_lmdb *next; /* an image that has taken the place of the file, until this follows */
 	bool exporting;       /* perhaps on another thread, beside transactions */
 	struct kv_lmdb *viewed; /* of a view: the store whose environment it uses */
-	struct kv_ahead *ahead; /* NULL: the kernel reads ahead */
+	bool reader;            /* ... which does not count as a copy */
+	unsigned flags;         /* of mdb_env_open() */
 };
 
 static struct kv_lmdb *lmdb_of(struct kv *kv)
@@ -130,10 +131,11 @@ static uint64_t size_on_zfs(int fd)
 	return file_system_of(fd) == FILE_SYSTEM_ZFS && fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
-/* Takes blocks for the first `bytes` of the file, whose size stays as it is unless `grow`. */
-static int take_blocks(int fd, uint64_t bytes, bool grow)
+/* Takes blocks for the first `bytes` of the file, whose size stays as it is unless `grow`. It has those before
+ * `has` already. They are left out, since XFS wants the whole length of a request to be free. */
+static int take_blocks(int fd, uint64_t has, uint64_t bytes, bool grow)
 {
-	const uint64_t from = size_on_zfs(fd);
+	const uint64_t from = MAX(has, size_on_zfs(fd));
 	int rc;
 
 	if (bytes <= from)
@@ -155,7 +157,7 @@ static int fill_lock_file(const struct kv_lmdb *l)
 		return fd;
 	/* A full XFS refuses even blocks that the file has. */
 	if (fstat(fd, &st) < 0 || st.st_size != LOCK_FILE_BYTES || st.st_blocks * 512 < LOCK_FILE_BYTES)
-		rc = take_blocks(fd, LOCK_FILE_BYTES, true);
+		rc = take_blocks(fd, 0, LOCK_FILE_BYTES, true);
 	close(fd);
 	return rc;
 }
@@ -193,6 +195,8 @@ static uint64_t with_spare(const struct kv_lmdb *l, uint64_t want)
 static int lmdb_hold(struct kv *kv, uint64_t bytes)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
+	/* What is held may count the file system's own blocks, and so reach a little too far. */
+	const uint64_t has = l->held - MIN(l->held, MAX(l->held / 256, (uint64_t)1 << 20));
 	uint64_t want = MIN(bytes, l->map_bytes), take;
 	int fd, rc, beyond = want < bytes ? -ENOSPC : 0;
 
@@ -202,10 +206,10 @@ static int lmdb_hold(struct kv *kv, uint64_t bytes)
 	if (fd < 0)
 		return fd;
 	take = with_spare(l, want);
-	rc = take_blocks(fd, take, false);
+	rc = take_blocks(fd, has, take, false);
 	if (rc < 0 && take > want) { /* beyond a quota */
 		take = want;
-		rc = take_blocks(fd, take, false);
+		rc = take_blocks(fd, has, take, false);
 	}
 	if (rc == 0 && fsync(fd) < 0)
 		rc = -errno;
@@ -274,7 +278,7 @@ static bool open_from_memory(struct kv_lmdb *l, int *rc)
 	lock = mem_printf("%s/lock.mdb", dir);
 	*rc = symlink(data, link) < 0 ? -errno : fill_lock_file(&(struct kv_lmdb){.path = dir});
 	if (*rc == 0)
-		*rc = mdb_env_open(l->env, dir, MDB_NOTLS, 0600);
+		*rc = mdb_env_open(l->env, dir, l->flags, 0600);
 	unlink(lock);
 	unlink(link);
 	rmdir(dir);
@@ -291,7 +295,7 @@ static int open_files(struct kv_lmdb *l)
 	if (copies_on_write(l->path) && open_from_memory(l, &rc))
 		return rc;
 	rc = fill_lock_file(l);
-	return rc < 0 ? rc : mdb_env_open(l->env, l->path, MDB_NOTLS, 0600);
+	return rc < 0 ? rc : mdb_env_open(l->env, l->path, l->flags, 0600);
 }
 
 static int open_env(struct kv_lmdb *l)
@@ -327,9 +331,9 @@ static void close_env(struct kv_lmdb *l)
 		mdb_cursor_close(l->cursor);
 	if (l->read)
 		mdb_txn_abort(l->read);
-	if (l->viewed)
+	if (l->viewed && !l->reader)
 		__atomic_store_n(&l->viewed->exporting, false, __ATOMIC_RELAXED);
-	else if (l->env)
+	if (!l->viewed && l->env)
 		mdb_env_close(l->env);
 	l->cursor = NULL;
 	l->read = NULL;
@@ -407,20 +411,6 @@ static void lmdb_abort(struct kv *kv)
 	l->write = NULL;
 }
 
-static void will_read(struct kv_lmdb *l, struct kv_span key)
-{
-	if (l->ahead)
-		kv_ahead_before(l->ahead, key);
-}
-
-/* What a write transaction has changed is not in the mapping. */
-static struct kv_span found(struct kv_lmdb *l, MDB_val value)
-{
-	if (l->ahead && !l->write)
-		kv_ahead_locate(l->ahead, value.mv_data);
-	return span(value);
-}
-
 static int lmdb_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
@@ -430,10 +420,9 @@ static int lmdb_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 
 	if (rc < 0)
 		return rc;
-	will_read(l, key);
 	rc = mdb_get(txn, l->dbi, &k, &v);
 	if (rc == 0)
-		*value = found(l, v);
+		*value = span(v);
 	return translate(rc);
 }
 
@@ -480,11 +469,10 @@ static int lmdb_seek(struct kv *kv, struct kv_span from, size_t prefix UNUSED, s
 
 	if (rc < 0)
 		return rc;
-	will_read(l, from);
 	rc = mdb_cursor_get(c, &k, &v, from.len > 0 ? MDB_SET_RANGE : MDB_FIRST);
 	if (rc == 0) {
 		*key = span(k);
-		*value = found(l, v);
+		*value = span(v);
 	}
 	if (own)
 		mdb_cursor_close(c);
@@ -499,7 +487,6 @@ static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 	bool own = l->write != NULL;
 	int rc = 0;
 
-	will_read(l, *key);
 	if (own) {
 		rc = cursor_for(l, &c, &own);
 		if (rc < 0)
@@ -510,7 +497,7 @@ static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 		rc = mdb_cursor_get(c, &k, &v, MDB_NEXT);
 	if (rc == 0) {
 		*key = span(k);
-		*value = found(l, v);
+		*value = span(v);
 	}
 	if (own)
 		mdb_cursor_close(c);
@@ -590,7 +577,7 @@ static int lmdb_import_prepare(struct kv *kv, const char *path)
 	if (rc < 0)
 		return rc;
 	next = mem_new(sizeof(*next));
-	*next = (struct kv_lmdb){.path = l->path, .map_bytes = l->map_bytes};
+	*next = (struct kv_lmdb){.path = l->path, .map_bytes = l->map_bytes, .flags = l->flags};
 	rc = open_env(next);
 	if (rc < 0)
 		mem_free(next);
@@ -630,9 +617,6 @@ static int lmdb_import_file(struct kv *kv, const char *path)
 	next = l->next;
 	next->base = l->base;
 	next->twin = l->twin;
-	next->ahead = l->ahead;
-	if (l->ahead)
-		*l->ahead = (struct kv_ahead){0};
 	*l = *next;
 	mem_free(next);
 	return 0;
@@ -696,7 +680,6 @@ static void lmdb_close(struct kv *kv)
 	close_env(l);
 	free(l->path);
 	mem_free(l->twin);
-	mem_free(l->ahead);
 	mem_free(l);
 }
 
@@ -734,13 +717,12 @@ static int open_lmdb(struct kv **out, const char *path, uint64_t map_bytes, bool
 	l->base.ops = &ops;
 	l->path = mem_printf("%s", path);
 	l->map_bytes = map_bytes;
-	l->ahead = large ? mem_new(sizeof(*l->ahead)) : NULL;
+	l->flags = MDB_NOTLS | (large ? MDB_NORDAHEAD : 0u);
 	rc = watch_mapping(l);
 	if (rc == 0)
 		rc = open_env(l);
 	if (rc < 0) {
 		free(l->path);
-		mem_free(l->ahead);
 		mem_free(l);
 		return rc;
 	}
@@ -774,6 +756,20 @@ int kv_open_view(struct kv **out, struct kv *below)
 	__atomic_store_n(&l->exporting, true, __ATOMIC_RELAXED);
 	*out = &view->base;
 	return 0;
+}
+
+struct kv *kv_new_reader(struct kv *below)
+{
+	struct kv_lmdb *l = lmdb_of(below), *view = mem_new(sizeof(*view));
+
+	CHECK(below->ops == &ops);
+	*view = (struct kv_lmdb){.base.ops = &ops, .env = l->env, .dbi = l->dbi, .viewed = l, .reader = true};
+	return &view->base;
+}
+
+void kv_reader_reset(struct kv *view)
+{
+	end_read(lmdb_of(view));
 }
 
 int kv_open_read_only(struct kv **out, const char *path)

@@ -53,4 +53,5 @@ struct kv {
 	bool copying;
 	void (*copied)(void *ctx, int rc);
 	void *copied_ctx;
+	struct kv_fetcher *fetcher; /* kv_fetch.h; NULL: the store is never cold */
 };

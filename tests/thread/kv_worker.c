@@ -1,12 +1,13 @@
 /* A loop reads and changes a store whose transactions a worker commits: it sees all of its changes at
  * once; commits that wait and commits that do not follow each other in any order, each from within the end
  * of the one before. Exports are made beside them: each has all transactions up to one, and nothing of the
- * next. At the end everything is in the file. */
+ * next. Other threads prefetch all the while. At the end everything is in the file. */
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/kv/kv_behind.h"
+#include "common/kv/kv_fetch_uv.h"
 #include "common/kv/kv_worker_uv.h"
 
 #define ROUNDS 1000
@@ -16,6 +17,7 @@
 static char dir[3000], image[3100];
 static struct kv *kv;
 static struct kv_worker worker;
+static struct kv_fetch_threads fetch_threads;
 static uv_idle_t idle;
 static uint64_t round_of[KEYS];  /* 0: never written */
 static uint64_t rounds, exports;
@@ -80,10 +82,17 @@ static int export_image(struct kv *store, void *arg)
 	return kv_export_file(store, arg);
 }
 
+static void prefetch(struct kv *reader, const void *key)
+{
+	CHECK(kv_fetch_records(reader, key_of(key), 0, 2 * KEYS) <= KEYS);
+}
+
 static void change(void)
 {
 	unsigned k = (unsigned)(++rounds % KEYS);
 
+	for (unsigned i = 0; i < 4; i++)
+		kv_fetch_add(kv, NULL, prefetch, &k, sizeof(k));
 	CHECK(kv_begin(kv) == 0);
 	CHECK(kv_put(kv, key_of(&k), (struct kv_span){&rounds, sizeof(rounds)}) == 0);
 	round_of[k] = rounds;
@@ -152,12 +161,15 @@ int main(int argc, char **argv)
 	CHECK(mkdir(dir, 0755) == 0);
 	CHECK(kv_open_lmdb(&kv, dir, MAP_BYTES) == 0);
 	CHECK(uv_loop_init(&loop) == 0);
+	CHECK(kv_fetch_threads_start(&fetch_threads, &loop, kv) == 0);
 	CHECK(kv_worker_start(&worker, &loop, &kv) == 0);
+	kv_set_fetcher(kv, &fetch_threads.fetcher);
 	CHECK(uv_idle_init(&loop, &idle) == 0 && uv_idle_start(&idle, on_idle) == 0);
 	change();
 	go_on();
 	uv_run(&loop, UV_RUN_DEFAULT);
 	CHECK(exports > 0);
+	kv_fetch_threads_stop(&fetch_threads);
 	kv_worker_stop(&worker);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	kv_close(kv);
