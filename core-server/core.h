@@ -15,6 +15,7 @@
 #pragma once
 
 #include "common/disk/disk_uring_uv.h"
+#include "common/kv/kv_fetch_uv.h"
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
 #include "core-server/backup_uv.h"
@@ -31,12 +32,15 @@ struct core {
 	int data_lock;             /* of its data directory; 0: none */
 	struct kv *kv;
 	struct kv_worker kv_worker;
+	struct kv_fetch_threads kv_fetch;
 	struct disk *disk;
 	bool hangs;                /* as last logged */
 	struct disk_uring_uv disk_loop;
 	struct store *store;
 	bool store_open;
 	bool never_served, large;  /* of large.c */
+	uint64_t open_progress;    /* as last told to systemd, ... */
+	nsec_t open_told;          /* ... and when */
 
 	struct replica *replica;
 	struct seen_file seen;

@@ -71,6 +71,15 @@ static void tell_level(struct core *c)
 	c->lacks_level = lacks;
 }
 
+/* For the disk. A read of the index that hangs does not stop the loop, and so has to be reported too. */
+static nsec_t longest_wait(struct core *c)
+{
+	const nsec_t now = clock_boottime();
+	const nsec_t files = disk_oldest(c->disk, now), index = kv_fetch_threads_stalled(&c->kv_fetch, now);
+
+	return MAX(files, index);
+}
+
 static void on_stats(void *ctx, struct msg_heartbeat *hb)
 {
 	struct core *c = ctx;
@@ -87,7 +96,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->free = space.free;
 	hb->stale_blocks = replica_get_bad(c->replica, NULL, 0);
 	hb->map = c->map_seen;
-	hb->disk_ms = (uint32_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
+	hb->disk_ms = (uint32_t)(longest_wait(c) / NSEC_MSEC);
 	if (!hb->starved)
 		tell_hanging(c, hb->disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER);
 }
@@ -164,6 +173,18 @@ static int serve(struct core *c, char *why, size_t why_size)
 	return 0;
 }
 
+/* A start may take any time, as long as it advances. */
+static void extend_start(struct core *c, nsec_t now)
+{
+	const uint64_t progress = store_open_progress(c->store);
+
+	if (progress == c->open_progress || (c->open_told && now < c->open_told + NSEC_SEC))
+		return;
+	c->open_progress = progress;
+	c->open_told = now;
+	service_tell("EXTEND_TIMEOUT_USEC=300000000"); /* TimeoutStartSec of the unit */
+}
+
 void core_opened(struct core *c, int rc)
 {
 	char why[WHY_BYTES];
@@ -216,6 +237,7 @@ static void stop_store(struct core *c)
 	if (s->session != NULL)
 		session_free(s->session);
 	s->session = NULL;
+	kv_fetch_threads_stop(&c->kv_fetch);
 	kv_worker_stop(&c->kv_worker);
 	if (c->disk != NULL)
 		disk_uring_uv_stop(&c->disk_loop, on_disk_stopped, s);
@@ -266,6 +288,8 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	if (c->store != NULL) {
 		due = store_tick(c->store, now);
 		tell_starved(c);
+		if (!c->store_open && !s->stopping)
+			extend_start(c, now);
 	}
 	if (c->replica == NULL || s->stopping)
 		return due;

@@ -1,6 +1,7 @@
 #include "core-server/inventory.h"
 
 #include "common/base/mem.h"
+#include "core-server/store/store_fetch.h"
 
 #include <stdlib.h>
 
@@ -147,6 +148,8 @@ static void list_file(struct inventory *v, struct list *l, file_id_t file, uint6
 	for (l->exception = 0; l->exception < rec->exceptions && rec->exception[l->exception] < from;)
 		l->exception++;
 	l->pins_epoch = store_get_pins(v->store, file).epoch;
+	if (from > 0 && store_is_cold(v->store)) /* a large file: the walk follows the threads */
+		store_fetch_walk(v->store, NULL, file, from, BLOCK_ATTR, LIST_RECORDS);
 	store_walk_blocks(v->store, file, from, BLOCK_ATTR, list_block, l);
 	(void)list_exceptions(l, BLOCK_ATTR, false);
 	list_history(v, l, file);

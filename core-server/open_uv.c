@@ -8,7 +8,6 @@
 
 #include "common/base/clock.h"
 #include "common/disk/disk_uring.h"
-#include "common/kv/kv_fetch.h"
 #include "common/server/data_dir.h"
 #include "common/server/heap_sys.h"
 
@@ -173,11 +172,14 @@ int core_start(struct server *s, char *why, size_t why_size)
 		snprintf(why, why_size, "cannot wait for the disk in the event loop: %s", err_text(rc));
 		goto out_close;
 	}
-	rc = kv_worker_start(&c->kv_worker, &s->loop, &c->kv);
+	rc = kv_fetch_threads_start(&c->kv_fetch, &s->loop, c->kv);
+	if (rc == 0)
+		rc = kv_worker_start(&c->kv_worker, &s->loop, &c->kv);
 	if (rc < 0) {
 		snprintf(why, why_size, "cannot start a thread for the index: %s", err_text(rc));
 		return rc; /* stopped like a server that serves */
 	}
+	kv_set_fetcher(c->kv, &c->kv_fetch.fetcher);
 	store_open(&c->store, c->disk, c->kv, s->config.cluster, s->config.id, &store, on_store_open,
 	           c);
 	return 0;

@@ -13,6 +13,7 @@
 #include "common/base/trace.h"
 #include "common/session/session.h"
 #include "core-server/replica/replica.h"
+#include "core-server/store/store_fetch.h"
 
 #define FILES_CACHED_MAX 4096     /* idle file states kept; more only while busy */
 #define CHANGES_MAX 65536         /* accepted, not durable */
@@ -22,6 +23,9 @@
 #define EXCEPTIONS_MAX 65536      /* per file */
 #define LIST_ENTRIES_MAX 16384
 #define LIST_FEW 256
+/* A seal counts blocks up to this only: nobody needs more, and when a holder dies all its files are sealed at
+ * once. */
+#define SEAL_COUNT_MAX 64
 #define PEERS_MAX 4096
 #define GRANT_RETURN_AFTER (5 * NSEC_SEC) /* T: a peer gone for so long has lost its session */
 #define BAD_MAX REPLICA_BAD_MAX
@@ -145,6 +149,12 @@ struct peer {
 	UT_hash_handle hh;
 };
 
+/* The fetch with which a step of background work begins. */
+struct prefetch {
+	struct kv_fetch fetch;
+	bool begun;
+};
+
 struct replica {
 	struct env *env;
 	struct store *store;
@@ -162,6 +172,13 @@ struct replica {
 	unsigned n_files, n_changes;
 	uint64_t accepted;        /* number of the last change */
 
+	struct {                  /* defer.c */
+		struct deferred_queue *queues;
+		struct deferred *unordered;
+		unsigned n;
+		size_t bytes;
+	} deferred;
+
 	unsigned n_reads;
 	struct read_state *reading, *parked;
 	nsec_t progress_due;
@@ -172,6 +189,7 @@ struct replica {
 	struct {                  /* disk_rollback.c */
 		bool on;
 		file_id_t after;
+		struct prefetch prefetch;
 		bool book_due;      /* the walk has ended, */
 		uint64_t last;      /* ... and this was the last change then */
 		unsigned in_flight; /* changes up to it that are not durable */
@@ -187,6 +205,7 @@ struct replica {
 			uint64_t map, seal; /* of the file's record at that time */
 		} asked[COLLECT_BATCH];
 		file_id_t after;
+		struct prefetch prefetch;
 		nsec_t due;
 	} collect;
 	struct {                  /* collect_moved.c */
@@ -198,6 +217,8 @@ struct replica {
 		unsigned n, at;
 		struct file_state *file; /* the file of list[at], if its turn has begun; kept busy */
 		unsigned installs;       /* of the file then */
+		struct prefetch records, tables; /* of its next blocks, and of those among them that go */
+		unsigned fetched;        /* blocks that may be looked at before the next prefetch */
 		struct tidy_repair {
 			file_id_t file;
 			nsec_t since, last;
@@ -238,6 +259,11 @@ static inline struct origin origin_of(const struct msg *m)
 
 /* --- replica.c --- */
 void replica_change_done(struct change *c, bool of_block); /* it has left the lists of its file */
+void replica_dispatch(struct replica *r, const struct msg *m); /* serves a request now */
+
+/* --- defer.c --- */
+bool defer_request(struct replica *r, const struct msg *m); /* true: replica_dispatch() follows later */
+void deferred_free_all(struct replica *r);
 
 /* --- admit.c --- */
 bool replica_fenced(const struct replica *r);
@@ -249,8 +275,11 @@ enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint6
 #define EPOCH_ANY UINT64_MAX /* for that: the reader of a snapshot has no lease */
 /* Trap S23: a reply at an older level would leave out the stamps. */
 bool replica_knows_stamps(const struct replica *r);
-/* Each page of the index that is not in memory makes the loop wait for the disk. So a walk over it pauses at
- * the time that replica_walk_end() gave at its start. */
+/* True once for each step, if the index is cold: the caller then adds its jobs to p->fetch. */
+bool prefetch_begins(struct replica *r, struct prefetch *p);
+bool prefetch_ends(struct prefetch *p); /* false: the step waits, and is tried again at the next tick */
+/* A page of the index that is not in memory, and was not prefetched, makes the loop wait for the disk. So a
+ * walk pauses at the time that replica_walk_end() gave at its start. */
 nsec_t replica_walk_end(const struct replica *r);
 bool replica_is_past(const struct replica *r, nsec_t end);
 /* Counts a refusal; returns the status. */
@@ -316,6 +345,11 @@ struct durable block_durable(const struct replica *r, file_id_t file, uint64_t b
 struct change *change_new(struct replica *r, struct file_state *f, enum accepted_kind kind);
 void change_submit(struct change *c, uint64_t block); /* block ignored for file changes */
 
+/* --- fetch.c --- */
+/* Adds to `f` what the request looks up. It is called again, with the next round, until it adds nothing. */
+void request_fetch(struct replica *r, const struct msg *m, unsigned round, struct kv_fetch *f);
+enum priority request_priority(const struct msg *m);
+
 /* --- one file per request --- */
 void replica_write(struct replica *r, const struct msg *m);
 void replica_write_done(struct change *c); /* WRITE and INSTALL */
@@ -328,11 +362,14 @@ void replica_reads_free(struct replica *r);
 void replica_seal(struct replica *r, const struct msg *m);
 void replica_seal_progress(struct replica *r, struct file_state *f, int result);
 void replica_list(struct replica *r, const struct msg *m);
+void list_fetch(struct replica *r, const struct msg_list *q, struct kv_fetch *f);
 void replica_install(struct replica *r, const struct msg *m);
 void replica_close(struct replica *r, const struct msg *m);
 void replica_close_done(struct change *c);
 void replica_mend_done(struct change *c);
 void replica_changed_pages(struct replica *r, const struct msg *m);
+void changed_pages_fetch_blocks(struct replica *r, const struct msg_changes *q, struct kv_fetch *f);
+void changed_pages_fetch_tables(struct replica *r, const struct msg_changes *q, struct kv_fetch *f);
 void replica_pins(struct replica *r, const struct msg *m);
 void pins_change_done(struct change *c); /* PINS and PRUNE */
 nsec_t pins_tick(struct replica *r, nsec_t now);

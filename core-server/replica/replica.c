@@ -26,6 +26,7 @@ void replica_free(struct replica *r)
 	collect_stop(r);
 	tidy_stop(r);
 	pins_stop(r);
+	deferred_free_all(r);
 	replica_reads_free(r);
 	space_free(r);
 	files_free(r);
@@ -122,7 +123,7 @@ void replica_change_done(struct change *c, bool of_block)
 		replica_reads_retry(r, f->file, req->block);
 }
 
-void replica_recv(struct replica *r, const struct msg *m)
+void replica_dispatch(struct replica *r, const struct msg *m)
 {
 	static void (*const handler[MSG_TYPE_MAX])(struct replica *, const struct msg *) = {
 		[MSG_TYPE_write] = replica_write,
@@ -144,6 +145,12 @@ void replica_recv(struct replica *r, const struct msg *m)
 	if (m->type < MSG_TYPE_space)
 		scrub_note_asker(r, m->src);
 	handler[m->type](r, m);
+}
+
+void replica_recv(struct replica *r, const struct msg *m)
+{
+	if (!defer_request(r, m))
+		replica_dispatch(r, m);
 }
 
 nsec_t replica_tick(struct replica *r, nsec_t now)

@@ -37,6 +37,7 @@ struct store {
 	/* Of open/: */
 	uint64_t start;
 	bool serving;
+	bool raised_at_start;      /* see struct superblock */
 	struct early early;
 	struct replay *replay;     /* NULL once it serves */
 };

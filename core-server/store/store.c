@@ -107,6 +107,7 @@ void store_open(struct store **out, struct disk *disk, struct kv *kv, uint64_t c
 void store_close(struct store *s)
 {
 	s->disk->ops->abandon(s->disk);
+	kv_fetch_cancel_all(s->kv);
 	replay_free(s);
 	submit_fini(s);
 	checkpoint_fini(s);

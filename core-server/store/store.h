@@ -23,7 +23,7 @@
 #include "common/base/iobuf.h"
 #include "common/base/types.h"
 #include "common/disk/disk.h"
-#include "common/kv/kv.h"
+#include "common/kv/kv_fetch.h"
 #include "common/wire/snapshot.h"
 #include "common/wire/stale.h"
 
@@ -65,6 +65,8 @@ void store_open(struct store **out, struct disk *disk, struct kv *kv, uint64_t c
                 void (*done)(void *ctx, int rc), void *done_ctx);
 /* Whose store that index is of. -ENOENT: there is none. ERR_VERSION, ERR_CORRUPT. */
 MUST_CHECK int store_owner(struct kv *kv, uint64_t *cluster, server_id_t *server);
+/* It rises while the store opens, as long as that advances. */
+uint64_t store_open_progress(const struct store *s);
 const char *store_why(const struct store *s); /* sentence for the last fatal error */
 /* At once, without checkpoint: as a crash, but frees memory. No done() is called any more. Closes the
  * store's files; disk and kv stay the caller's. */
@@ -144,13 +146,17 @@ file_id_t store_next_file(struct store *s, file_id_t after);
 struct store_pins store_get_pins(struct store *s, file_id_t file);
 /* True if a STORE_PRUNE of the block would find something to remove. */
 bool store_prunable(struct store *s, file_id_t file, uint64_t block);
-/* Finds the next such block: 0; -EAGAIN: it has looked for long enough; -ENOENT: the end. */
-struct store_prune_walk { /* all zero at first; mem_free() cached */
+/* Finds the next such block: 0; -EAGAIN: it has looked for long enough; -EINPROGRESS: it waits for the index,
+ * ask again after the next event; -ENOENT: the end. */
+struct store_prune_walk { /* all zero at first */
 	bool begun;
 	uint64_t *cached;
 	size_t n;
 	uint64_t next;
+	struct kv_fetch fetch;
+	unsigned fetched; /* blocks that it may look at before the next fetch */
 };
+void store_prune_walk_reset(struct store_prune_walk *walk); /* frees what it has */
 MUST_CHECK int store_next_prunable(struct store *s, file_id_t file, struct store_prune_walk *walk,
                                    uint64_t *block);
 /* Calls each() in order for the pages of the block that the epoch sees with a stamp above `since`, and with

@@ -511,6 +511,7 @@ TESTS = [
                  alone=True)),
     *script("scale/cold_catalog.py",
             soak("cold-catalog", "files from all over a catalog that is not in memory are listed and removed", alone=True)),
+    *script("scale/cold_index.py", quick("cold_index", 15, "cold-index", megabytes=700)),
     *script("scale/known_files.py", full("known_files", 60)),
     *script("scale/iozone.py", without_servers("iozone", "check", words="{bin} {dir}")),
 

@@ -148,6 +148,10 @@ static void take_forgets(struct replica *r)
 
 static void take_next_batch(struct replica *r, nsec_t now)
 {
+	if (prefetch_begins(r, &r->collect.prefetch))
+		store_fetch_next_files(r->store, &r->collect.prefetch.fetch, r->collect.after, COLLECT_BATCH);
+	if (!prefetch_ends(&r->collect.prefetch))
+		return;
 	r->collect.n_asked = 0;
 	while (r->collect.n_asked < COLLECT_BATCH) {
 		r->collect.after = store_next_file(r->store, r->collect.after);
@@ -173,7 +177,7 @@ nsec_t collect_tick(struct replica *r, nsec_t now)
 		take_forgets(r);
 	if (r->collect.n_asked > 0)
 		ask(r);
-	return r->collect.asking ? NSEC_NEVER : r->collect.due;
+	return r->collect.asking || r->collect.prefetch.begun ? NSEC_NEVER : r->collect.due;
 }
 
 void collect_stop(struct replica *r)

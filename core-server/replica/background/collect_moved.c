@@ -18,6 +18,7 @@
 #include "core-server/replica/internal.h"
 
 #define REPAIR_OVER (5 * NSEC_SEC)  /* without an install */
+#define FETCH_BLOCKS 128u
 #define PUT_OFF_MAX (600 * NSEC_SEC)
 
 struct tidy {
@@ -83,6 +84,7 @@ static void end_file(struct replica *r)
 	if (r->tidy.file)
 		file_release(r->tidy.file);
 	r->tidy.file = NULL;
+	r->tidy.fetched = 0;
 	if (++r->tidy.at < r->tidy.n)
 		return;
 	mem_free(r->tidy.list);
@@ -209,6 +211,51 @@ static bool look(struct replica *r, struct tidy *t, const struct map *now, const
 	return block != BLOCK_ATTR;
 }
 
+struct next_blocks {
+	uint64_t block[FETCH_BLOCKS];
+	unsigned n;
+};
+
+static bool note_block(void *ctx, uint64_t block, const struct store_block *b UNUSED)
+{
+	struct next_blocks *next = ctx;
+
+	next->block[next->n++] = block;
+	return next->n < FETCH_BLOCKS;
+}
+
+/* Applying a drop reads all page tables of its block. */
+static void fetch_leaving(struct replica *r, const struct tidy *t, const struct map *now)
+{
+	struct next_blocks next = {.n = 0};
+
+	store_walk_blocks(r->store, t->file, t->next, BLOCK_ATTR, note_block, &next);
+	for (unsigned i = 0; i < next.n; i++)
+		if (!lies_here(r, t, now, next.block[i]))
+			store_fetch_block(r->store, &r->tidy.tables.fetch, t->file, next.block[i]);
+}
+
+/* False: the next block waits for the index. */
+static bool may_look(struct replica *r, const struct tidy *t, const struct map *now)
+{
+	struct prefetch *records = &r->tidy.records, *tables = &r->tidy.tables;
+
+	if (r->tidy.fetched == 0 && !tables->begun) {
+		if (prefetch_begins(r, records))
+			store_fetch_walk(r->store, &records->fetch, t->file, t->next, BLOCK_ATTR, FETCH_BLOCKS);
+		if (!prefetch_ends(records))
+			return false;
+		if (!prefetch_begins(r, tables))
+			return true;
+		fetch_leaving(r, t, now);
+		r->tidy.fetched = FETCH_BLOCKS;
+	}
+	if (!prefetch_ends(tables))
+		return false;
+	r->tidy.fetched -= r->tidy.fetched > 0;
+	return true;
+}
+
 static void finish(struct replica *r, const struct tidy *t)
 {
 	struct file_state *f = r->tidy.file;
@@ -234,6 +281,8 @@ nsec_t tidy_tick(struct replica *r, nsec_t now)
 			return now + NSEC_MSEC;
 		if (!t->began ? !begin(r, t) : !may_drop(t, r->tidy.file)) {
 			end_file(r);
+		} else if (!may_look(r, t, by)) {
+			return NSEC_NEVER;
 		} else if (!look(r, t, by, newest)) {
 			finish(r, t);
 			end_file(r);

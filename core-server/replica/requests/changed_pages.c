@@ -6,6 +6,7 @@
 #define BLOCKS_MAX 65536 /* that one request passes: some milliseconds, ... */
 #define TABLES_MAX 4096u /* ... and so many of their page tables */
 #define TABLE_PAGES 64u
+#define BLOCKS_COLD 4096u /* instead of BLOCKS_MAX: 100 pages of a cold index */
 
 struct candidate {
 	uint64_t block;
@@ -20,7 +21,7 @@ struct search {
 	nsec_t end;
 	uint32_t pages;            /* of a block */
 	struct candidate *found;   /* ascending */
-	unsigned n, max, blocks;
+	unsigned n, max, blocks, blocks_max;
 	unsigned exception;        /* the next one to come */
 	uint8_t *runs;
 	uint32_t runs_n, runs_room;
@@ -32,7 +33,7 @@ struct search {
 /* False: the reply is full, and the next one begins with this block. */
 static bool consider(struct search *s, uint64_t block, const struct store_block *b)
 {
-	if (s->n == s->max || s->blocks++ == BLOCKS_MAX ||
+	if (s->n == s->max || s->blocks++ == s->blocks_max ||
 	    (block > s->q->first && replica_is_past(s->r, s->end))) {
 		s->reply->more = 1;
 		s->reply->next = block;
@@ -102,6 +103,11 @@ static void add_block(struct search *s, const struct candidate *c)
 	end_run(s);
 }
 
+static unsigned candidates_max(const struct msg_changes *q)
+{
+	return TABLES_MAX / DIV_UP((1u << q->block_shift) / PAGE_BYTES, TABLE_PAGES);
+}
+
 static enum status search(struct search *s)
 {
 	const struct msg_changes *q = s->q;
@@ -109,7 +115,8 @@ static enum status search(struct search *s)
 
 	s->end = replica_walk_end(s->r);
 	s->pages = (1u << q->block_shift) / PAGE_BYTES;
-	s->max = TABLES_MAX / DIV_UP(s->pages, TABLE_PAGES);
+	s->max = candidates_max(q);
+	s->blocks_max = store_is_cold(s->r->store) ? BLOCKS_COLD : BLOCKS_MAX;
 	s->found = mem_new_array(s->max, sizeof(*s->found));
 	store_walk_blocks(s->r->store, q->file, q->first, last, on_block, s);
 	if (!s->reply->more)
@@ -127,6 +134,48 @@ static enum status search(struct search *s)
 	return store_failed(s->r->store) ? STATUS_DISK : STATUS_OK;
 }
 
+static bool check_changes(const struct msg_changes *q)
+{
+	return check_file(q->file) && check_block(0, q->block_shift) && q->first <= q->last &&
+	       q->first < BLOCK_LOG && q->max > 0 && q->at != 0 && q->at != STAMP_ABSENT;
+}
+
+/* --- prefetching: first the block records, and then the page tables of those that are new enough --- */
+
+void changed_pages_fetch_blocks(struct replica *r, const struct msg_changes *q, struct kv_fetch *f)
+{
+	if (!check_changes(q))
+		return;
+	store_fetch_file(r->store, f, q->file);
+	store_fetch_walk(r->store, f, q->file, q->first, q->last, BLOCKS_COLD);
+}
+
+struct newer_blocks {
+	uint64_t since;
+	uint64_t *block;
+	unsigned n, max, passed;
+};
+
+static bool note_newer(void *ctx, uint64_t block, const struct store_block *b)
+{
+	struct newer_blocks *newer = ctx;
+
+	if (b->version.epoch > newer->since)
+		newer->block[newer->n++] = block;
+	return newer->n < newer->max && ++newer->passed < BLOCKS_COLD;
+}
+
+void changed_pages_fetch_tables(struct replica *r, const struct msg_changes *q, struct kv_fetch *f)
+{
+	struct newer_blocks newer = {.since = q->since, .max = candidates_max(q)};
+
+	newer.block = mem_new_array(newer.max, sizeof(*newer.block));
+	store_walk_blocks(r->store, q->file, q->first, MIN(q->last, BLOCK_LOG - 1), note_newer, &newer);
+	for (unsigned i = 0; i < newer.n; i++)
+		store_fetch_changed(r->store, f, q->file, newer.block[i], q->at, q->since);
+	mem_free(newer.block);
+}
+
 void replica_changed_pages(struct replica *r, const struct msg *m)
 {
 	const struct msg_changes *q = &m->changes;
@@ -137,8 +186,7 @@ void replica_changed_pages(struct replica *r, const struct msg *m)
 
 	if (!replica_knows_stamps(r))
 		return;
-	if (check_file(q->file) && check_block(0, q->block_shift) && q->first <= q->last &&
-	    q->first < BLOCK_LOG && q->max > 0 && q->at != 0 && q->at != STAMP_ABSENT)
+	if (check_changes(q))
 		status = replica_admit(r, q->file, q->map, EPOCH_ANY, &f);
 	if (status == STATUS_OK && !file_complete(r, f))
 		status = STATUS_UNKNOWN;

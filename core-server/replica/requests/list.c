@@ -15,6 +15,7 @@
 #include "core-server/replica/internal.h"
 
 #define LOOKS_MAX 65536 /* blocks that one request passes: some milliseconds */
+#define LOOKS_COLD 16384 /* ... or 400 pages of a cold index */
 
 struct list {
 	struct replica *r;
@@ -27,7 +28,7 @@ struct list {
 	bool retains;              /* one of those numbers is not 0 */
 	uint32_t n, room, max;
 	unsigned exception;        /* the next one to come */
-	unsigned looks;
+	unsigned looks, looks_max;
 	nsec_t end;
 };
 
@@ -56,7 +57,7 @@ static void put_entry(struct list *l, uint64_t block, const struct store_block *
 /* False: the reply is full, and the next one begins with this block. */
 static bool has_room(struct list *l, uint64_t block)
 {
-	if (l->n < l->max && l->looks++ < LOOKS_MAX && (l->looks == 1 || !replica_is_past(l->r, l->end)))
+	if (l->n < l->max && l->looks++ < l->looks_max && (l->looks == 1 || !replica_is_past(l->r, l->end)))
 		return true;
 	l->reply->more = 1;
 	l->reply->next = block;
@@ -103,6 +104,7 @@ static void list_range(struct list *l)
 	uint64_t last = l->q->last;
 
 	l->end = replica_walk_end(l->r);
+	l->looks_max = store_is_cold(l->r->store) ? LOOKS_COLD : LOOKS_MAX;
 	while (l->exception < rec->exceptions && rec->exception[l->exception] < l->q->first)
 		l->exception++;
 	store_walk_blocks(l->r->store, l->q->file, l->q->first, last, on_block, l);
@@ -163,6 +165,21 @@ static bool check_list(const struct msg_list *q)
 	if (!check_file(q->file) || q->first > q->last || q->max == 0 || q->what > LIST_THESE)
 		return false;
 	return q->these.len % 8 == 0 && q->these.len / 8 <= MIN(q->max, (uint32_t)LIST_ENTRIES_MAX);
+}
+
+void list_fetch(struct replica *r, const struct msg_list *q, struct kv_fetch *f)
+{
+	const unsigned looks = q->what == LIST_NEWER ? LOOKS_COLD : MIN(q->max, (uint32_t)LOOKS_COLD);
+
+	if (!check_list(q))
+		return;
+	store_fetch_file(r->store, f, q->file);
+	if (q->what == LIST_THESE)
+		store_fetch_blocks(r->store, f, q->file, q->these);
+	else
+		store_fetch_walk(r->store, f, q->file, q->first, q->last, looks);
+	if (q->what == LIST_NEWER && (q->first > 0 || q->last < BLOCK_ATTR))
+		store_fetch_walk(r->store, f, q->file, 0, BLOCK_ATTR, r->config.list_few + 1);
 }
 
 void replica_list(struct replica *r, const struct msg *m)

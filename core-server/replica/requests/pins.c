@@ -42,7 +42,7 @@ static void pruning_free(struct replica *r, struct pruning *p)
 	p->file->pruning = NULL;
 	file_release(p->file);
 	DL_DELETE(r->prunings, p);
-	mem_free(p->walk.cached);
+	store_prune_walk_reset(&p->walk);
 	mem_free(p);
 }
 
@@ -93,7 +93,7 @@ static bool walk(struct replica *r, struct pruning *p, nsec_t end)
 			return true;
 		rc = store_next_prunable(r->store, p->file->file, &p->walk, &block);
 		p->walked = rc == -ENOENT;
-		if (p->walked)
+		if (p->walked || rc == -EINPROGRESS)
 			break;
 		p->batch += rc == 0;
 		if (rc == 0)
@@ -104,7 +104,7 @@ static bool walk(struct replica *r, struct pruning *p, nsec_t end)
 	return false;
 }
 
-/* Returns when it is to go on; NSEC_NEVER: when a change is done. */
+/* Returns when it is to go on; NSEC_NEVER: when a change or a fetch is done. */
 static nsec_t walk_or_rest(struct replica *r, struct pruning *p, nsec_t now, nsec_t end)
 {
 	if (p->batch == PRUNES_MAX && !p->pruning) {
@@ -201,8 +201,7 @@ static enum status accept_pins(struct replica *r, struct file_state *f, const st
 		file_hold(f);
 		DL_APPEND(r->prunings, p);
 	}
-	mem_free(p->walk.cached);
-	p->walk = (struct store_prune_walk){0};
+	store_prune_walk_reset(&p->walk);
 	p->walked = false;
 	p->from = origin_of(m);
 	p->epoch = q->epoch;

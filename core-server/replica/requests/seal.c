@@ -5,16 +5,12 @@
  * exists also for files of which this server holds no block. */
 #include "core-server/replica/internal.h"
 
-/* Blocks are counted up to this only: nobody needs more, and when a holder dies all its files are sealed at
- * once. */
-#define COUNT_MAX 64
-
 static uint64_t count_blocks(struct replica *r, file_id_t file)
 {
 	struct store_block b;
 	uint64_t n = 0, block;
 
-	for (uint64_t from = 0; n < COUNT_MAX; from = block + 1) {
+	for (uint64_t from = 0; n < SEAL_COUNT_MAX; from = block + 1) {
 		if (!store_next_block(r->store, file, from, &block, &b) || block >= BLOCK_LOG)
 			break;
 		n++;

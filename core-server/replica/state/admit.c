@@ -79,6 +79,21 @@ static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t 
 	       epoch < incarnation_first_epoch(incarnation);
 }
 
+bool prefetch_begins(struct replica *r, struct prefetch *p)
+{
+	if (p->begun || !store_is_cold(r->store))
+		return false;
+	p->begun = true;
+	p->fetch.priority = PRIORITY_BACKGROUND;
+	return true;
+}
+
+bool prefetch_ends(struct prefetch *p)
+{
+	p->begun = kv_fetching(&p->fetch);
+	return !p->begun;
+}
+
 nsec_t replica_walk_end(const struct replica *r)
 {
 	return r->env->now(r->env) + WALK_MAX;

@@ -93,6 +93,10 @@ nsec_t doubt_tick(struct replica *r, nsec_t now)
 {
 	if (!r->doubt.on || r->disk_failed)
 		return NSEC_NEVER;
+	if (prefetch_begins(r, &r->doubt.prefetch))
+		store_fetch_next_files(r->store, &r->doubt.prefetch.fetch, r->doubt.after, DOUBT_BATCH);
+	if (!prefetch_ends(&r->doubt.prefetch))
+		return NSEC_NEVER;
 	for (unsigned i = 0; i < DOUBT_BATCH; i++) {
 		file_id_t file;
 

@@ -6,7 +6,8 @@
  *   readers  wait until no read is older than the cut: places will be overwritten
  *   write    overlay pages go to their places, at leisure (pace.c); places in a row in one write
  *   sync     of the data file
- *   index    kv transactions of bounded size; the last one moves the journal's start to the cut
+ *   index    kv transactions of bounded size, each after a prefetch if the index is cold; the last one moves
+ *            the journal's start to the cut
  *   commit   of each of them, while requests go on
  *   finish   written overlay pages are dropped, replaced space is given back
  *
@@ -57,6 +58,8 @@ struct checkpoint {
 	bool wrote;
 	bool syncing;
 	struct index_cursor cursor;
+	struct kv_fetch fetch;     /* for the next transaction, ... */
+	bool fetch_begun;          /* ... if this is true */
 	bool indexed;              /* the transaction under way is the last one */
 };
 
@@ -263,12 +266,23 @@ static int save_start(struct store *s)
 	return rc < 0 ? rc : format_put_super(s->kv, &sb);
 }
 
+static void on_fetched(struct kv_fetch *fetch)
+{
+	store_kick(container_of(fetch, struct checkpoint, fetch)->store);
+}
+
 /* One transaction. */
 static void index_step(struct checkpoint *c)
 {
 	struct store *s = c->store;
-	int rc = kv_begin(s->kv);
+	int rc;
 
+	if (!c->fetch_begun)
+		index_fetch_for_save(s, &c->cursor, &c->fetch);
+	c->fetch_begun = kv_fetching(&c->fetch);
+	if (c->fetch_begun)
+		return;
+	rc = kv_begin(s->kv);
 	if (rc < 0) {
 		index_failed(s, rc);
 		return;
@@ -343,12 +357,8 @@ static bool raise_step(struct store *s)
 
 bool checkpoint_raise_format(struct store *s)
 {
-	struct superblock sb;
-
 	if (s->checkpoints.raise == RAISE_UNKNOWN) {
-		const bool raised = format_get_super(s->kv, &sb) == 0 && sb.raised;
-
-		s->checkpoints.raise = raised ? RAISE_DONE : RAISE_WANTED;
+		s->checkpoints.raise = s->raised_at_start ? RAISE_DONE : RAISE_WANTED;
 		store_kick(s);
 	}
 	return s->checkpoints.raise == RAISE_DONE;
@@ -504,6 +514,7 @@ void checkpoint_want(struct store *s)
 		return;
 	c = s->checkpoints.running = mem_new(sizeof(*c));
 	c->store = s;
+	c->fetch = (struct kv_fetch){.priority = PRIORITY_BACKGROUND, .done = on_fetched};
 	cut(c);
 	store_kick(s);
 }

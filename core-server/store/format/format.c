@@ -30,7 +30,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
-#include "common/kv/kv.h"
+#include "core-server/store/format/fetch_jobs.h"
 
 #define SUPER_MAGIC 0x65726f7473646364ull /* "dcdstore" */
 #define FORMAT_VERSION 1
@@ -598,6 +598,8 @@ int format_put_chunk(struct kv *kv, uint64_t chunk, const uint64_t *bits)
 	struct key k = make_key('A', chunk, 0, 0);
 	uint8_t v[SPACE_CHUNK_PAGES / 8 + 8];
 
+	if (kv_is_cold(kv)) /* the thread that commits would wait for one page after the other */
+		fetch_chunks(kv, NULL, chunk, 1);
 	for (unsigned i = 0; i < SPACE_CHUNK_PAGES / 64; i++)
 		put_u64le(v + (size_t)i * 8, bits[i]);
 	return put_value(kv, &k, v, SPACE_CHUNK_PAGES / 8);
@@ -759,4 +761,12 @@ int format_del_leaf(struct kv *kv, const struct block_key *bk, unsigned i)
 	struct key k = make_key('L', bk->file, bk->block, i);
 
 	return del(kv, &k);
+}
+
+unsigned format_fetch(struct kv *reader, char kind, const struct block_key *bk, struct table_id id,
+                      enum key_scope scope, unsigned records)
+{
+	const struct key k = kind == 'R' ? retained_key(bk, id) : make_key(kind, bk->file, bk->block, id.leaf);
+
+	return kv_fetch_records(reader, key_span(&k), MIN((size_t)scope, k.len), records);
 }

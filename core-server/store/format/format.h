@@ -67,3 +67,9 @@ MUST_CHECK int format_del_file(struct kv *kv, file_id_t id);
 MUST_CHECK int format_del_dead(struct kv *kv, file_id_t id);
 MUST_CHECK int format_del_blk(struct kv *kv, const struct block_key *k);
 MUST_CHECK int format_del_leaf(struct kv *kv, const struct block_key *k, unsigned i);
+
+/* For fetch_jobs.c: reads up to `records` records of a kind, from that key on, and returns how many there were.
+ * k->file is the first number of any key. The scope is the length of the prefix that they share with it. */
+enum key_scope { WITHIN_KIND = 1, WITHIN_FILE = 9, WITHIN_BLOCK = 17, WITHIN_LEAF = 18, WITHIN_KEY = 26 };
+unsigned format_fetch(struct kv *reader, char kind, const struct block_key *k, struct table_id id,
+                      enum key_scope scope, unsigned records);

@@ -15,6 +15,7 @@
 #define LEAF_PAGES (1u << LEAF_SHIFT)
 #define SEAL_UNKNOWN UINT64_MAX  /* the record is lost: nothing may be accepted */
 #define LEAF_COST (sizeof(struct leaf) + 16)
+#define REMOVE_LEAST 8u /* records of one deleted file at once, which suffices for many small ones */
 #define STAMPS_COST (LEAF_PAGES * sizeof(uint64_t))
 
 struct jbuf;
@@ -223,7 +224,12 @@ void retained_verify(struct store *s, struct blk *b);
 void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uint8_t *pages);
 void apply_damage(struct store *s, const struct footprint *f);
 
-/* --- cut.c, save.c: in the order in which a checkpoint calls them --- */
+/* --- fetch.c, which also has the functions of store_fetch.h --- */
+
+void index_fetch_for_change(struct store *s, struct kv_fetch *f, const struct change *c); /* before a replay */
+void index_fetch_retained(struct store *s, struct kv_fetch *f, file_id_t file, uint64_t block);
+
+/* --- cut.c, save_fetch.c, save.c: in the order in which a checkpoint calls them --- */
 
 /* A page of an overlay on its way to its place in the data file. */
 struct home_page {
@@ -241,11 +247,19 @@ struct index_cursor {
 	struct file *file;
 	nsec_t began;              /* of the transaction */
 	unsigned removing;         /* transactions that were full of records of deleted files */
+	nsec_t removing_since;
 	bool left;                 /* some of it is for the next checkpoint */
+	struct index_allowance {   /* what is prefetched for the next transaction, which stops there */
+		unsigned removals, blks, files;
+	} allowed;
 };
 
 void index_cut(struct store *s, struct index_cursor *cursor);
 void index_place_page(const struct home_page *it);
+/* Before each transaction, which begins when `f` has ended. */
+void index_fetch_for_save(struct store *s, struct index_cursor *m, struct kv_fetch *f);
+/* True if the next checkpoint removes the rest of that deleted file. */
+bool index_leaves_removal(const struct store *s, const struct index_cursor *m, const struct file *f);
 /* Within a transaction. *done: this was the rest. */
 MUST_CHECK int index_save_some(struct store *s, struct index_cursor *m, bool *done);
 void index_page_written(const struct home_page *it); /* it leaves the overlay, unless it was changed since */

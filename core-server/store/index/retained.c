@@ -3,8 +3,11 @@
  * that fails its checksum is damage of its block: a copy then brings the whole history anew. */
 #include "core-server/store/format/format.h"
 
+#include "core-server/store/format/fetch_jobs.h"
+
 #define RETAINED_COST (sizeof(struct retained) + 24)
 #define KEYS_AT_ONCE 8192u /* some milliseconds, ... */
+#define PRUNE_FETCH_BLOCKS 64u
 #define KEYS_TIME_MAX (20 * NSEC_MSEC) /* ... unless they have to be read from the disk */
 
 static bool before(struct table_id a, struct table_id b)
@@ -270,14 +273,22 @@ struct search {
 	const struct store_pins *pins;
 	uint64_t first, block;
 	unsigned keys;
+	unsigned *fetched;         /* blocks that may still be passed; NULL: any number */
 	int rc;
 };
 
 static bool on_key(void *ctx, uint64_t block, uint64_t keep)
 {
 	struct search *q = ctx;
+	const bool new_block = q->keys == 0 || block != q->block;
 
 	q->block = block;
+	if (new_block && q->fetched && *q->fetched == 0) {
+		q->rc = -EAGAIN;
+		return false;
+	}
+	if (new_block && q->fetched)
+		--*q->fetched;
 	if (!stays(q->pins, keep))
 		q->rc = 0;
 	else if ((++q->keys > KEYS_AT_ONCE || q->config->now(q->config->ctx) >= q->end) && block > q->first)
@@ -289,7 +300,8 @@ static bool on_key(void *ctx, uint64_t block, uint64_t keep)
 static int next_suspect(struct store *s, struct file *f, struct store_prune_walk *walk, uint64_t *out)
 {
 	struct search q = {.config = &s->config, .end = s->config.now(s->config.ctx) + KEYS_TIME_MAX,
-	                   .pins = index_pins(s, f), .first = walk->next, .rc = -ENOENT};
+	                   .pins = index_pins(s, f), .first = walk->next, .rc = -ENOENT,
+	                   .fetched = walk->fetched ? &walk->fetched : NULL};
 	const int rc = f->kv_dead ? 0 : format_walk_retained(s->kv, f->id, walk->next, on_key, &q);
 
 	if (rc < 0)
@@ -303,16 +315,40 @@ static int next_suspect(struct store *s, struct file *f, struct store_prune_walk
 	return q.rc;
 }
 
+/* The blocks of the cached list come first, from its end. */
+static void fetch_suspects(struct store *s, file_id_t file, struct store_prune_walk *walk)
+{
+	walk->fetch.priority = PRIORITY_BACKGROUND;
+	walk->fetched = walk->n > 0 ? (unsigned)MIN(walk->n, (size_t)PRUNE_FETCH_BLOCKS) : PRUNE_FETCH_BLOCKS;
+	if (walk->n == 0)
+		fetch_retained_walk(s->kv, &walk->fetch, (struct block_key){file, walk->next}, walk->fetched);
+	for (size_t i = 1; walk->n > 0 && i <= walk->fetched; i++)
+		index_fetch_retained(s, &walk->fetch, file, walk->cached[walk->n - i]);
+}
+
+void store_prune_walk_reset(struct store_prune_walk *walk)
+{
+	kv_fetch_cancel(&walk->fetch);
+	mem_free(walk->cached);
+	*walk = (struct store_prune_walk){0};
+}
+
 int store_next_prunable(struct store *s, file_id_t file, struct store_prune_walk *walk, uint64_t *block)
 {
 	int rc = 0;
 
 	if (!walk->begun)
 		list_cached(index_file(s, file), walk);
-	if (walk->n > 0)
+	if (walk->fetched == 0 && kv_is_cold(s->kv))
+		fetch_suspects(s, file, walk);
+	if (kv_fetching(&walk->fetch))
+		return -EINPROGRESS;
+	if (walk->n > 0) {
 		*block = walk->cached[--walk->n];
-	else
+		walk->fetched -= walk->fetched > 0;
+	} else {
 		rc = next_suspect(s, index_file(s, file), walk, block);
+	}
 	return rc < 0 ? rc : store_prunable(s, file, *block) ? 0 : -EAGAIN;
 }
 

@@ -5,11 +5,10 @@
  * it. The rest waits for the next checkpoint, and a record in the kv says what the journal said. */
 #include "core-server/store/format/format.h"
 
-#define REMOVE_LEAST 8 /* for one file at once, which suffices for many small ones */
 #define TURN_MAX (20 * NSEC_MSEC)
 
-/* Each page of the index that is not in memory makes the loop wait for the disk. So a transaction also ends
- * when it has taken long. */
+/* A page of the index that is not in memory, and was not prefetched, makes the loop wait for the disk. So a
+ * transaction also ends when it has taken long. */
 static bool late(const struct store *s, const struct index_cursor *m)
 {
 	return s->config.now(s->config.ctx) - m->began >= TURN_MAX;
@@ -114,20 +113,27 @@ static int remove_file(struct store *s, const struct index_cursor *m, struct fil
 	return rc < 0 ? rc : format_del_file(s->kv, f->id);
 }
 
-/* 1: another transaction is needed. A file that exists again cannot be left to the next checkpoint, as its
- * new records would replace the old ones. */
+/* A file that exists again cannot be left to the next checkpoint, as its new records would replace the old
+ * ones. */
+bool index_leaves_removal(const struct store *s, const struct index_cursor *m, const struct file *f)
+{
+	return m->removing >= s->config.remove_commits && !f->exists;
+}
+
+/* 1: another transaction is needed. */
 static int remove_files(struct store *s, struct index_cursor *m, unsigned *budget)
 {
 	int rc;
 
 	for (struct file *f = s->index.kv_dead ? s->index.cut_files : NULL; f; f = f->cnext) {
-		bool leave = m->removing >= s->config.remove_commits && !f->exists;
+		bool leave = index_leaves_removal(s, m, f);
 		unsigned all = *budget, some = leave ? MIN(all, REMOVE_LEAST) : all;
 
 		if (!f->kv_dead || f->cut_removed)
 			continue;
-		if (!all)
+		if (!all || !m->allowed.removals)
 			return 1;
+		m->allowed.removals--;
 		*budget = some;
 		rc = remove_file(s, m, f, budget);
 		*budget += all - some;
@@ -288,13 +294,17 @@ static int save_some(struct store *s, struct index_cursor *m, bool *done)
 	rc = remove_files(s, m, &budget);
 	if (rc)
 		return rc < 0 ? rc : 0;
-	for (; m->blk && budget > 1 && !rc; m->blk = m->blk->cnext) {
+	for (; m->blk && budget > 1 && m->allowed.blks && !rc; m->blk = m->blk->cnext) {
+		m->allowed.blks--;
 		rc = put_blk(s, m->blk, &budget);
 		if (late(s, m))
 			budget = 0;
 	}
-	for (; !rc && !m->blk && m->file && budget > 1; m->file = m->file->cnext, budget--)
+	for (; !rc && !m->blk && m->file && budget > 1 && m->allowed.files; m->file = m->file->cnext) {
+		m->allowed.files--;
+		budget--;
 		rc = put_file(s, m->file);
+	}
 	*done = !rc && !m->blk && !m->file;
 	return rc;
 }

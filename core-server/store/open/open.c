@@ -185,6 +185,7 @@ static void on_zeroed(struct disk_req *io)
 		open_finish(r, io->result);
 	} else if (n) {
 		r->scan += n;
+		r->progress++;
 		store_io(s, &r->io, DISK_WRITE, s->journal.file, r->scan - n, r->window->data, n, on_zeroed);
 	} else {
 		open_start(r);
@@ -265,16 +266,11 @@ static int begin(struct replay *r)
 	rc = open_files(r);
 	if (rc < 0)
 		return rc;
+	s->raised_at_start = r->sb.raised;
 	journal_replay_from(s, &r->sb);
 	index_load(s);
 	space_init(s, s->config.read_only ? 0 : data_pages(s), r->sb.large);
-	rc = s->config.read_only ? 0 : space_load(s);
-	if (rc < 0)
-		store_fail(s, rc, "the index of free space cannot be read: %s; format this store anew",
-		           err_text(rc));
-	else
-		bury_dead(s);
-	return rc;
+	return 0;
 }
 
 static void on_later(struct later *l)
@@ -289,16 +285,10 @@ static void on_refused(struct replay *r)
 	open_finish(r, r->rc);
 }
 
-void replay_start(struct store *s, void (*done)(void *ctx, int rc), void *ctx)
+static void open_journal(struct replay *r)
 {
-	struct replay *r = mem_new(sizeof(*r));
+	struct store *s = r->store;
 
-	r->store = s;
-	r->done = done;
-	r->ctx = ctx;
-	r->later.fn = on_later;
-	s->replay = r;
-	r->rc = begin(r);
 	if (r->rc < 0) {
 		r->next = on_refused;
 		store_later(s, &r->later);
@@ -314,6 +304,52 @@ void replay_start(struct store *s, void (*done)(void *ctx, int rc), void *ctx)
 	} else {
 		replay_window(r, s->journal.file, 0, MIN(WINDOW_BYTES, s->journal.bytes), check_headers);
 	}
+}
+
+static void load_space(struct replay *r)
+{
+	struct store *s = r->store;
+	const int rc = s->config.read_only ? 0 : open_load_space(r);
+
+	r->next = load_space;
+	if (rc == -EINPROGRESS)
+		return;
+	if (rc < 0)
+		store_fail(s, rc, "the index of free space cannot be read: %s; format this store anew",
+		           err_text(rc));
+	else
+		bury_dead(s);
+	r->rc = rc;
+	open_journal(r);
+}
+
+static void on_fetched(struct kv_fetch *fetch)
+{
+	struct replay *r = container_of(fetch, struct replay, fetch);
+
+	r->next(r);
+}
+
+void replay_start(struct store *s, void (*done)(void *ctx, int rc), void *ctx)
+{
+	struct replay *r = mem_new(sizeof(*r));
+
+	r->store = s;
+	r->done = done;
+	r->ctx = ctx;
+	r->later.fn = on_later;
+	r->fetch = (struct kv_fetch){.priority = PRIORITY_WAITED, .done = on_fetched};
+	s->replay = r;
+	r->rc = begin(r);
+	if (r->rc < 0)
+		open_journal(r);
+	else
+		load_space(r);
+}
+
+uint64_t store_open_progress(const struct store *s)
+{
+	return s->replay ? s->replay->progress : UINT64_MAX;
 }
 
 void replay_free(struct store *s)

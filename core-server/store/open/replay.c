@@ -34,6 +34,7 @@ static void on_page(struct disk_req *io)
 	struct store *s = io->owner;
 	struct replay *r = s->replay;
 
+	r->progress++;
 	if (io->result < 0 && r->unreadable_n == REPLAY_UNREADABLE_MAX) {
 		refuse_read(r);
 		return;
@@ -60,12 +61,16 @@ static void on_window(struct disk_req *io)
 	struct store *s = io->owner;
 	struct replay *r = s->replay;
 
-	if (io->result == 0)
-		r->next(r);
-	else if (r->win_data || io->result == -ENOMEM)
+	r->progress++;
+	if (io->result == 0) {
+		replay_fetch(r);
+		if (!kv_fetching(&r->fetch))
+			r->next(r);
+	} else if (r->win_data || io->result == -ENOMEM) {
 		refuse_read(r);
-	else
+	} else {
 		read_page(r, r->win_off);
+	}
 }
 
 bool replay_can_tell(struct replay *r, uint64_t off, uint64_t len)

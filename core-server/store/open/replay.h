@@ -16,6 +16,9 @@ struct replay {
 	struct later later;
 	int rc;
 	void (*next)(struct replay *r);
+	struct kv_fetch fetch;     /* next() follows it */
+	uint64_t chunk, chunks_fetched; /* of the bitmap: the next one to load, and the first not prefetched */
+	uint64_t progress;
 
 	struct iobuf *window;
 	uint64_t win_off, win_len;
@@ -44,6 +47,12 @@ void replay_window(struct replay *r, struct disk_file *f, uint64_t off, uint64_t
 /* False: one of these pages cannot be read, and opening has ended with an error. */
 bool replay_can_tell(struct replay *r, uint64_t off, uint64_t len);
 void replay_drop_last(struct replay *r);
+
+/* load_space.c */
+MUST_CHECK int open_load_space(struct replay *r); /* -EINPROGRESS: call it again when the fetch has ended */
+
+/* replay_fetch.c */
+void replay_fetch(struct replay *r); /* the window has been read */
 
 /* open.c */
 void open_start(struct replay *r);

@@ -7,7 +7,9 @@
  * pass ends. */
 #include "core-server/store/state.h"
 
+#include "core-server/store/format/fetch_jobs.h"
 #include "core-server/store/read/strays.h"
+#include "core-server/store/store_fetch.h"
 
 #define USED_LATELY (10 * NSEC_SEC) /* longer than the five seconds between a quiet guest's commits */
 #define REST_TIMES 9
@@ -39,6 +41,7 @@ struct scrub {
 	struct stray suspect;
 	int rc;                    /* of a step that needs no disk */
 	nsec_t began, due;         /* of the last step, and of the next */
+	struct kv_fetch fetch;     /* of the index, with which a step begins */
 	struct store_read read;
 	void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page);
 	void *ctx;
@@ -264,19 +267,64 @@ static void pass_ends(struct scrub *sc)
 	step_ends_later(sc, -ENOENT);
 }
 
+static bool strays_are_due(const struct scrub *sc)
+{
+	return strays_full(&sc->strays) || (sc->catching_up && sc->strays.n > 0);
+}
+
+static void fetch_for_step(struct scrub *sc)
+{
+	struct store *s = sc->store;
+	struct block_key next = {sc->file, sc->block + sc->started};
+
+	if (sc->suspected) {
+		store_fetch_block(s, &sc->fetch, sc->suspect.key.file, sc->suspect.key.block);
+		return;
+	}
+	if (strays_are_due(sc) || sc->walked)
+		return;
+	if (sc->unfinished) {
+		store_fetch_block(s, &sc->fetch, sc->file, sc->block);
+		return;
+	}
+	if (sc->started && sc->block == BLOCK_ATTR) {
+		store_fetch_next_files(s, &sc->fetch, sc->file, 1);
+		next = (struct block_key){sc->file + 1, 0};
+	}
+	fetch_next_block(s->kv, &sc->fetch, next);
+}
+
+static void step(struct scrub *sc)
+{
+	if (sc->store->failed) {
+		step_ends_later(sc, sc->store->failed);
+	} else if (sc->suspected) {
+		read_suspect(sc);
+	} else if (!strays_are_due(sc) && !sc->walked && (sc->unfinished || scrub_advance(sc))) {
+		sc->catching_up = false;
+		block_step(sc);
+	} else if (sc->strays.n > 0) {
+		sc->walked |= !strays_are_due(sc);
+		read_strays(sc);
+	} else {
+		pass_ends(sc);
+	}
+}
+
+static void on_fetched(struct kv_fetch *fetch)
+{
+	step(container_of(fetch, struct scrub, fetch));
+}
+
 static struct scrub *scrub_of(struct store *s)
 {
 	if (!s->reads.scrub) {
 		s->reads.scrub = mem_new(sizeof(struct scrub));
 		*s->reads.scrub =
 			(struct scrub){.store = s, .strays.done = on_strays_read, .runs = step_shared.runs};
+		s->reads.scrub->fetch = (struct kv_fetch){.priority = PRIORITY_BACKGROUND, .done = on_fetched};
 	}
 	return s->reads.scrub;
-}
-
-static bool strays_are_due(const struct scrub *sc)
-{
-	return strays_full(&sc->strays) || (sc->catching_up && sc->strays.n > 0);
 }
 
 void store_scrub_next(struct store *s,
@@ -290,19 +338,11 @@ void store_scrub_next(struct store *s,
 	sc->done = done;
 	sc->ctx = ctx;
 	sc->began = s->config.now(s->config.ctx);
-	if (s->failed) {
-		step_ends_later(sc, s->failed);
-	} else if (sc->suspected || strays_suspect(&sc->strays, &sc->suspect)) {
-		read_suspect(sc);
-	} else if (!strays_are_due(sc) && !sc->walked && (sc->unfinished || scrub_advance(sc))) {
-		sc->catching_up = false;
-		block_step(sc);
-	} else if (sc->strays.n > 0) {
-		sc->walked |= !strays_are_due(sc);
-		read_strays(sc);
-	} else {
-		pass_ends(sc);
-	}
+	sc->suspected = sc->suspected || strays_suspect(&sc->strays, &sc->suspect);
+	if (kv_is_cold(s->kv))
+		fetch_for_step(sc);
+	if (!kv_fetching(&sc->fetch))
+		step(sc);
 }
 
 void store_scrub_page(struct store *s, file_id_t file, uint64_t block, uint32_t page, uint64_t keep,

@@ -172,11 +172,11 @@ static void lose_chunk(struct space *sp, uint64_t c)
 	sp->lost += end - from;
 }
 
-int space_load_bits(struct store *s)
+int space_load_bits(struct store *s, uint64_t first, uint64_t end)
 {
 	struct space *sp = &s->space;
 
-	for (uint64_t c = 0; c * SPACE_CHUNK_PAGES < sp->pages; c++) {
+	for (uint64_t c = first; c < end; c++) {
 		int rc = format_get_chunk(s->kv, c, committed_word(sp, c * SPACE_CHUNK_PAGES));
 
 		if (rc == ERR_CORRUPT)

@@ -63,13 +63,6 @@ void space_fini(struct store *s)
 	grow_fini(s);
 }
 
-int space_load(struct store *s)
-{
-	int rc = space_load_bits(s);
-
-	return rc < 0 ? rc : holes_load(s);
-}
-
 /* Pages that the replayed records themselves replaced stay out of use until the next checkpoint, as
  * they were before the restart: should the last record still be the last at the next start, it is
  * verified by all its pages, also by those that a later change in it replaced. */

@@ -67,7 +67,7 @@ void space_commit(struct store *s, uint64_t loc, bool on);      /* `committed` b
 bool space_committed(const struct store *s, uint64_t loc);
 /* Up to `want` pages in a row out of a reservation; 0 only without one. */
 uint32_t space_alloc(struct store *s, uint32_t want, uint64_t *loc);
-MUST_CHECK int space_load_bits(struct store *s);
+MUST_CHECK int space_load_bits(struct store *s, uint64_t first, uint64_t end); /* these chunks */
 MUST_CHECK int space_save(struct store *s);
 /* After replay: nothing is reserved, and used is only what the kv refers to. */
 void space_use_committed(struct store *s);
@@ -107,7 +107,6 @@ bool space_coming(const struct store *s); /* some pages are on their way to bein
 void space_init(struct store *s, uint64_t pages, bool large);
 void space_allow_large(struct store *s); /* the index says durably that it is large */
 void space_fini(struct store *s);
-MUST_CHECK int space_load(struct store *s);
 void space_replay_done(struct store *s); /* when all pages in use are marked */
 bool space_leaves_half_reserve(const struct store *s, uint64_t pages); /* ... and all that was promised */
 bool space_reserve(struct store *s, uint64_t pages, bool privileged, uint64_t grant_bytes);
