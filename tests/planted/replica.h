@@ -29,4 +29,6 @@ enum replica_bug {
 	REPLICA_BUG_STEP_ENDS_EXCEPTION,       /* S6: a step of a copy ends the block's exception */
 	REPLICA_BUG_EXCEPTION_SERVES,  /* S9: a block that was never copied here serves a snapshot */
 	REPLICA_BUG_STAMPS_TOO_EARLY, /* S23: it answers about stamps at a level that cannot carry them */
+	REPLICA_BUG_WARM_OVERTAKES,  /* B17: a request that needs no fetch passes those that wait for theirs */
+	REPLICA_BUG_SEAL_UNORDERED,  /* B17: seals and writes pass one another while they wait for the index */
 };

@@ -14,7 +14,7 @@ dc_unit_test(sim_check_writers history/check_writers_test.c LIBS dc_sim_check)
 
 # The simulated disk, also for the unit tests of whatever stands on struct disk.
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/world/sim_disk.c AND NOT TARGET dc_sim_disk)
-	dc_library(dc_sim_disk world/sim_disk.c world/sim_kv.c LIBS dc_disk dc_kv_mem dc_base)
+	dc_library(dc_sim_disk world/sim_disk.c world/sim_fetcher.c world/sim_kv.c LIBS dc_disk dc_kv_mem dc_base)
 endif()
 
 # The servers are separate programs; here they share one. Names that only a library's own files use
@@ -55,12 +55,12 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		operators/takeover.c operators/undeleter.c operators/voting.c
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_images.c
-		checks/check_level.c
+		checks/check_level.c checks/check_order.c
 		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_rescue.c
 		checks/check_restore.c checks/check_restore_images.c checks/check_returns.c
 		checks/check_space.c checks/check_trash.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
 		scenarios/scenario.c scenarios/stage.c
-		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
+		scenarios/data/backup.c scenarios/data/cold_index.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
 		scenarios/data/lapses.c
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/read_ahead.c
 		scenarios/data/recovery.c scenarios/data/restart.c
@@ -129,7 +129,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
 		sim_scenarios(SECONDS 65 --seeds 1-1)
-		sim_test(mixed SECONDS 30 --seeds 1000000001-1000000010 --jobs 1)
+		sim_test(mixed SECONDS 30 --seeds 1000454001-1000454010 --jobs 1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
 		sim_seeds(seeds 150 SECONDS 60 CHECKS P1,P2,P3,P4,P5,P7,P8)
@@ -141,6 +141,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(shapes 60 SECONDS 10 --shapes)
 		sim_seeds(restarts 40 SECONDS 8 CHECKS P10 --restarts)
 		sim_seeds(upgrade 21 SECONDS 10 --upgrade)
+		sim_seeds(cold 32 SECONDS 16 --cold --snapshots)
 		sim_seeds(votes 30 SECONDS 8 --votes)
 		sim_seeds(lasting 8 SECONDS 10 --lasting)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
@@ -162,8 +163,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(snapshots_rooms SECONDS 6 --snapshots --shapes --seeds 101-115 --jobs 1)
 		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
 		sim_test(snapshots_takeovers SECONDS 6 --snapshots --scenario local --seeds 1-12 --jobs 1)
-		sim_test(mixed QUICK SECONDS 3 --seeds 1000000001-1000000008 --jobs 1)
-		sim_test(mixed_pairs SECONDS 60 --pairs --seeds 1000000009-1000000800 --jobs 1)
+		sim_test(mixed QUICK SECONDS 3 --seeds 1000454001-1000454008 --jobs 1)
+		sim_test(mixed_pairs SECONDS 60 --pairs --seeds 1000454009-1000454800 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

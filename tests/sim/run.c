@@ -438,6 +438,8 @@ void run(const struct run_options *o, struct run_result *out)
 		mixed_shape(&shape, o);
 	else
 		run_shape(&shape, o);
+	if (o->cold)
+		shape.cold_ns = shape_cold_ns(o->seed);
 	shape.regions = !o->scenario && !o->even && o->seed / 7 % 4 != 3;
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);

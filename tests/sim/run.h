@@ -9,6 +9,7 @@ struct run_options {
 	nsec_t until;                /* length of the first phase; 0: drawn */
 	const char *scenario;        /* NULL: random faults */
 	bool nfs;                    /* every other client of data by NFS */
+	bool cold;                   /* the index of every core server is cold at random */
 	bool lists;                  /* every run lists directories */
 	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool even;                   /* the distances are drawn for each link, never by regions */

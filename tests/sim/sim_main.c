@@ -28,6 +28,7 @@ static const char usage[] =
         "  --bug NAME    sim_with_bugs plants a bug (see --list): a run is then expected to fail\n"
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
+        "  --cold        the index of every core server is cold at random\n"
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
         "  --shapes      every run has a small cluster: one or two sites with core servers\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
@@ -123,7 +124,7 @@ static void parse_share(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
+       OPT_LISTS, OPT_COLD, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
 	OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
@@ -146,6 +147,7 @@ static const struct option options[] = {
         {"hostile", no_argument, NULL, OPT_HOSTILE},
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
+        {"cold", no_argument, NULL, OPT_COLD},
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
         {"even", no_argument, NULL, OPT_EVEN},
@@ -189,6 +191,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_RESTARTS:
 		r->restarts = true;
+		break;
+	case OPT_COLD:
+		r->cold = true;
 		break;
 	case OPT_LISTS:
 		r->lists = true;
@@ -331,7 +336,8 @@ static int run_many(const struct jobs_options *o)
 static bool asks_for_kind(const struct run_options *o)
 {
 	return o->sites || o->scenario || o->nfs || o->lists || o->restarts || o->backups || o->shapes ||
-	       o->upgrade || o->votes || o->projects || o->local || o->snapshots || o->lasting || o->hostile;
+	       o->upgrade || o->votes || o->projects || o->local || o->snapshots || o->lasting || o->hostile ||
+	       o->cold;
 }
 
 /* What is known to pass proves little: it begins elsewhere each time. */

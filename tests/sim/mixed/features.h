@@ -31,7 +31,8 @@
 	X(REBUILD, "rebuild", 300)        /* the leader has drained a dead disk */ \
 	X(SCRUB, "scrub", 300)            /* a disk has scrubbed itself */ \
 	X(QEMU, "qemu", 400)              /* a QEMU on a mount has got the locks of its image, and written */ \
-	X(SEEKING, "seeking", 250)        /* a write was acknowledged by disks that seek */
+	X(SEEKING, "seeking", 250)        /* a write was acknowledged by disks that seek */ \
+	X(COLD, "cold", 400)              /* pages of an index were prefetched */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,

@@ -382,6 +382,8 @@ static void note_met(const struct mixed *m)
 	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
 		if (n->volume)
 			access_note_met(n);
+		else if (n->kv.fetcher.ended > 0)
+			c->met.features |= FEATURE(COLD);
 	c->met.features |= links_met(c) | tenants_have_synced(c->tenants) * FEATURE(PROJECTS) |
 	                   (c->shape.small && c->wire.acks > 0) * FEATURE(SMALL) |
 	                   (c->shape.seek_ns && c->wire.acks > 0) * FEATURE(SEEKING) |

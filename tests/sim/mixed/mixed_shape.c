@@ -6,6 +6,8 @@
 
 #define HAS(s, name) (((s)->features & FEATURE(name)) != 0)
 
+#define COLD_FIRST_SEED 1000454000u /* the kept seeds below it stay the same runs */
+
 static unsigned below(struct random *r, unsigned n)
 {
 	return (unsigned)random_below(r, n);
@@ -40,6 +42,8 @@ static unsigned draw_features(struct random *r, const struct run_options *o)
 		features |= (unsigned)random_chance(i < FEATURE_REBUILD ? r : &own, per_mille[i]) << i;
 	if (features & FEATURE(COMPRESSION))
 		features |= FEATURE(LINKS);
+	if (o->seed < COLD_FIRST_SEED)
+		features &= ~FEATURE(COLD);
 	return features;
 }
 
@@ -87,6 +91,7 @@ static void draw_servers(struct shape *s, struct random *r)
 	s->restarts = HAS(s, RESTARTS);
 	s->notes = HAS(s, RESTORE);
 	s->seek_ns = HAS(s, SEEKING) * (nsec_t)(1 + s->seed / 3 % 8) * NSEC_MSEC;
+	s->cold_ns = HAS(s, COLD) ? shape_cold_ns(s->seed) : 0;
 	s->disk_left = HAS(s, FULL) * (2u << 20);
 	s->full_sites = !HAS(s, FULL) ? 0 : one_in(r, 3) ? ~(1u << 3) : UINT32_MAX;
 }

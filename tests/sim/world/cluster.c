@@ -139,11 +139,18 @@ static void observe(struct cluster *c, const struct node *from, const struct msg
 {
 	check_fence_sent(c, from, m);
 	check_level_sent(c, from, m);
+	check_order_sent(c, from, m);
 	check_wire_sent(c, from, m);
 	if (c->tenants) {
 		tenants_sent(c, m);
 		check_projects_sent(c, from, m);
 	}
+}
+
+static void on_arrived(struct cluster *c, const struct node *at, const struct msg *m)
+{
+	check_fence_arrived(c, at, m);
+	check_order_arrived(c, at, m);
 }
 
 void cluster_init(struct cluster *c, const struct shape *shape, enum world_tracing tracing)
@@ -156,7 +163,7 @@ void cluster_init(struct cluster *c, const struct shape *shape, enum world_traci
 	world_init(&c->w, shape->seed, tracing);
 	simnet_init(&c->net, c);
 	c->net.observe = observe;
-	c->net.arrived = check_fence_arrived;
+	c->net.arrived = on_arrived;
 	c->net.faults.jitter_percent = 10;
 	init_sites(c);
 	init_latency(c);
@@ -177,6 +184,7 @@ void cluster_fini(struct cluster *c)
 	check_wire_fini(&c->wire);
 	check_returns_fini(&c->returns);
 	check_fence_fini(&c->fence);
+	check_order_fini(&c->order);
 }
 
 void cluster_start(struct cluster *c)

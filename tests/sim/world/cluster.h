@@ -5,6 +5,7 @@
 #include "tests/sim/checks/check_fence.h"
 #include "tests/sim/checks/check_health.h"
 #include "tests/sim/checks/check_level.h"
+#include "tests/sim/checks/check_order.h"
 #include "tests/sim/checks/check_returns.h"
 #include "tests/sim/checks/check_votes.h"
 #include "tests/sim/checks/check_wire.h"
@@ -66,6 +67,7 @@ struct shape {
 	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
 	uint64_t disk_bytes;        /* of a core server */
 	nsec_t seek_ns;             /* of those disks, all the run; 0: they do not seek */
+	nsec_t cold_ns;             /* the longest prefetch of their index; 0: it is never cold */
 	uint64_t disk_left;         /* for its data while others fill it from the start; 0: they do not */
 	unsigned full_sites;        /* whose disks those are; bits */
 	unsigned requests_max;      /* that a leader takes at once; 0: as many as always */
@@ -122,6 +124,12 @@ static inline unsigned shape_first_level(const struct shape *s)
 	return !s->old_programs ? WIRE_LEVEL : s->previous ? WIRE_LEVEL - 1u - s->earlier : WIRE_LEVEL_OLDEST;
 }
 
+/* From flash to a busy spinning disk. */
+static inline nsec_t shape_cold_ns(uint64_t seed)
+{
+	return (NSEC_MSEC / 4) << (seed / 7 % 8);
+}
+
 struct cluster {
 	struct world w;
 	struct shape shape;
@@ -130,6 +138,7 @@ struct cluster {
 	struct check_wire wire;
 	struct check_fence fence;
 	struct check_level level;
+	struct check_order order;
 	struct check_health health;
 	struct check_votes votes;
 	struct voting voting;

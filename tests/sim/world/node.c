@@ -186,6 +186,8 @@ void node_init(struct node *n, struct cluster *c, server_id_t id, enum server_ki
 		n->disk = sim_disk_new(random_u64(&w->stream[STREAM_NODE]), bytes, &env);
 		node_set_disk_faults(n, &(struct sim_disk_faults){0});
 		sim_kv_init(&n->kv, random_u64(&w->stream[STREAM_NODE]), &env);
+		if (kind == SERVER_CORE && c->shape.cold_ns)
+			sim_kv_make_cold(&n->kv, c->shape.seed * 1000 + id, c->shape.cold_ns);
 	}
 }
 

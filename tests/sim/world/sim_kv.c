@@ -93,8 +93,21 @@ void sim_kv_init(struct sim_kv *s, uint64_t seed, const struct sim_disk_env *env
 	s->kv = new_kv(s);
 }
 
+static void attach_fetcher(struct sim_kv *s)
+{
+	s->fetcher.reader = s->below;
+	kv_set_fetcher(s->kv, &s->fetcher.fetcher);
+}
+
+void sim_kv_make_cold(struct sim_kv *s, uint64_t seed, nsec_t delay_max)
+{
+	sim_fetcher_init(&s->fetcher, seed, &s->env, delay_max);
+	attach_fetcher(s);
+}
+
 void sim_kv_fini(struct sim_kv *s)
 {
+	kv_fetcher_drop_jobs(&s->fetcher.fetcher);
 	kv_close(s->kv);
 }
 
@@ -125,6 +138,7 @@ void sim_kv_starve(struct sim_kv *s, bool on)
 void sim_kv_crash(struct sim_kv *s)
 {
 	s->job = s->copy = NULL;
+	kv_fetcher_drop_jobs(&s->fetcher.fetcher);
 	kv_mem_crash(s->kv);
 }
 
@@ -133,4 +147,6 @@ void sim_kv_wipe(struct sim_kv *s)
 	CHECK(!s->job && !s->copy);
 	kv_close(s->kv);
 	s->kv = new_kv(s);
+	if (s->fetcher.reader)
+		attach_fetcher(s);
 }

@@ -6,6 +6,7 @@
 #include "common/base/random.h"
 #include "common/kv/kv.h"
 #include "tests/sim/world/sim_disk.h"
+#include "tests/sim/world/sim_fetcher.h"
 
 struct sim_kv {
 	struct kv *kv;
@@ -17,9 +18,11 @@ struct sim_kv {
 	void (*copy)(void *arg); /* the same for copies */
 	void *copy_arg;
 	nsec_t copy_takes;       /* 0: up to half a second */
+	struct sim_fetcher fetcher; /* without a reader: the store is never cold */
 };
 
 void sim_kv_init(struct sim_kv *s, uint64_t seed, const struct sim_disk_env *env);
+void sim_kv_make_cold(struct sim_kv *s, uint64_t seed, nsec_t delay_max); /* see sim_fetcher.h */
 void sim_kv_fini(struct sim_kv *s);
 void sim_kv_crash(struct sim_kv *s);
 void sim_kv_fill(struct sim_kv *s, uint64_t left); /* kv_mem_fill() */

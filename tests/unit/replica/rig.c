@@ -205,9 +205,14 @@ static void open_all(void)
 	rig_run();
 }
 
+struct sim_disk_env rig_disk_env(void)
+{
+	return (struct sim_disk_env){.now = disk_now, .after = disk_after};
+}
+
 void rig_start_with(unsigned bug)
 {
-	struct sim_disk_env env = {.now = disk_now, .after = disk_after};
+	struct sim_disk_env env = rig_disk_env();
 	struct store_config sc = store_config();
 
 	rig = (struct rig){.env = {env_now, env_wall, env_send, env_random}, .now = NSEC_SEC};
@@ -319,6 +324,21 @@ void rig_with_catalog(void)
 	rig.session = session_new(&rig.env, &c, &ops, NULL);
 	replica_set_catalog(rig.replica, rig.session);
 	rig_run();
+}
+
+struct map *rig_two_in_a_site(void)
+{
+	static const uint16_t site[] = {1, 1, 2, 3};
+	struct map *m = map_new(ARRAY_LEN(site));
+
+	m->version = MAP;
+	m->sites = REPLICAS;
+	for (uint16_t i = 0; i < REPLICAS; i++)
+		m->site[i].id = i + 1;
+	m->servers = ARRAY_LEN(site);
+	for (unsigned i = 0; i < m->servers; i++)
+		m->server[i] = (struct map_server){.id = i + 1, .site = site[i], .weight = 1, .addr = "a:1"};
+	return m;
 }
 
 /* --- requests --- */

@@ -48,6 +48,9 @@ void rig_reopen(bool crash);        /* a new process on the same disk */
 void rig_run(void);                 /* until nothing more happens at this time and the disk is idle */
 void rig_advance(nsec_t by);        /* time passes, with what is due on the way */
 void rig_with_catalog(void);        /* a session with a catalog played by the rig */
+struct sim_disk_env rig_disk_env(void);
+/* This server is 1. In its site there is another one, and each of them has half of the blocks. */
+struct map *rig_two_in_a_site(void);
 
 void rig_send(struct msg *m);       /* from PEER with the next id */
 /* Expects exactly these lines since the last call: "" for silence. */

@@ -5,22 +5,6 @@
 
 TestSuite(replica_tidy, .init = rig_start, .fini = rig_stop);
 
-/* This server is 1. In its site there is another one, and each of them has half of the blocks. */
-static struct map *two_in_a_site(void)
-{
-	static const uint16_t site[] = {1, 1, 2, 3};
-	struct map *m = map_new(ARRAY_LEN(site));
-
-	m->version = MAP;
-	m->sites = REPLICAS;
-	for (uint16_t i = 0; i < REPLICAS; i++)
-		m->site[i].id = i + 1;
-	m->servers = ARRAY_LEN(site);
-	for (unsigned i = 0; i < m->servers; i++)
-		m->server[i] = (struct map_server){.id = i + 1, .site = site[i], .weight = 1, .addr = "a:1"};
-	return m;
-}
-
 static unsigned blocks_here(void)
 {
 	struct store_block b;
@@ -34,7 +18,7 @@ static unsigned blocks_here(void)
 /* Each look reads all blocks, and the next install would make it worth nothing. */
 Test(replica_tidy, looks_for_blocks_that_left_after_a_repair)
 {
-	struct map *map = two_in_a_site();
+	struct map *map = rig_two_in_a_site();
 
 	rig.map = map;
 	rig_with_catalog();
@@ -55,7 +39,7 @@ Test(replica_tidy, looks_for_blocks_that_left_after_a_repair)
 /* A repair that goes on for ever does not keep them here. */
 Test(replica_tidy, looks_for_blocks_that_left_in_a_long_repair)
 {
-	struct map *map = two_in_a_site();
+	struct map *map = rig_two_in_a_site();
 
 	rig.map = map;
 	rig_with_catalog();
