@@ -102,7 +102,7 @@ TESTS = [
             soak("upgrade-unfinished", "the directories of 0.2.0, which 0.3.0 serves, are upgraded under load",
                  words="0a1e1cad b82d76bf", env="TIMED=0")),
     *script("released/upgrade_unsynced.py",
-            full("upgrade_unsynced", 10, words=PREVIOUS, megabytes=1200, release=PREVIOUS),
+            full("upgrade_unsynced", 15, words=PREVIOUS, megabytes=1200, release=PREVIOUS),
             full("upgrade_unsynced_b82d76bf", 10, words="b82d76bf", megabytes=1200, release="b82d76bf"),
             soak("upgrade-unsynced", "what only a ledger or a journal has is taken over from 0.3.0, and by it", words="0a1e1cad")),
     *script("released/rescue_released.py",

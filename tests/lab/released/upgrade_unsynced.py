@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Changes that only an access server's ledger has are taken over from the previous release, and by it. So are those
-that only a core server's journal has.
+that only a core server's journal has. The previous release also serves a disk that today's has formatted and filled.
 
 usage: upgrade_unsynced.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
 """
@@ -8,6 +8,7 @@ usage: upgrade_unsynced.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
 import errno
 import filecmp
 import os
+import shutil
 import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
@@ -17,7 +18,7 @@ from lab.posix.posix_calls import read
 from lab.released import upgrading
 from lab.released.upgrading import expect
 from lab.restart import successors
-from cluster import Cluster, main_guard, run
+from cluster import Cluster, main_guard, run, wait_for
 
 WRITES = ((3, 1), (100, 16), (200, INLINE_MAX), (2000, INLINE_MAX + 1), (8192, 8192), (9000, 32), (len(OLD) - 10, 50))
 
@@ -96,6 +97,28 @@ def replays_retained_pages(cluster):
         expect(read(cluster.mount(site) + "/vm/.snapshots/before/disk") == before, f"{site} has another snapshot")
 
 
+def new_disk_goes_back(cluster):
+    core, other = cluster.of("core")[:2]
+    path = cluster.mount(core.site) + "/new"
+    before = read(path)
+    cluster.wait_healthy()
+    core.stop()
+    shutil.rmtree(core.directory)
+    upgrading.install(core, "new")
+    core.format()
+    for which in ("new", "old"):
+        upgrading.install(core, which)
+        core.start()
+        wait_for(f"the {which} program to serve the disk", lambda: cluster.distcloud(
+            "server", "ok-to-stop", str(other.id), well=(0, 1)).startswith("yes"), 120, 0.2)
+        core.stop()
+    core.start()
+    cluster.wait_healthy()
+    other.stop()
+    expect(read(cluster.mount(cluster.sites[2]) + "/new") == before, "the file differs with the new disk")
+    other.start()
+
+
 def test(cluster):
     for server in cluster.servers:
         upgrading.install(server, "old")
@@ -104,6 +127,7 @@ def test(cluster):
         takes_over(cluster, which)
     if upgrading.HAS_SNAPSHOTS:
         replays_retained_pages(cluster)
+        new_disk_goes_back(cluster)
     if upgrading.HAS_SNAPSHOTS and not upgrading.HAS_TRASH:
         schedules_stay_local(cluster)
 
