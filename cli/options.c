@@ -48,7 +48,7 @@ static const struct {
 	{{"confirm"}, NULL},
 	{{"accept-less-safety"},
          "--accept-less-safety is for server drain, site remove, leave, machine remove, disk replace "
-         "and disk remove"},
+         "and disk remove, and with an SSD for disk add, disk move-index, bootstrap and join"},
 	{{"alone", "prefer"}, "--alone and --prefer are for policy set"},
 	{{"finish"}, NULL},
 	{{"no-vote"}, NULL},

@@ -1,6 +1,7 @@
 /* check: what a configuration says, and what is wrong with it, without starting anything. */
 #include "cli/commands/commands.h"
 #include "cli/host/hardware.h"
+#include "cli/host/system.h"
 #include "cli/network/network.h"
 
 #include "common/base/mem.h"
@@ -53,6 +54,18 @@ static void say_doubts(struct report *r, const struct config *c)
 		report_say(r, REPORT_WARNING, "%s", c->doubt[i]);
 }
 
+/* A directory of `c` that `other` has too; NULL: none. */
+static const char *shared_directory(const struct config *c, const struct config *other)
+{
+	const char *const own[] = {c->directory, c->data_directory};
+
+	for (unsigned i = 0; i < ARRAY_LEN(own); i++)
+		if (own[i][0] &&
+		    (strcmp(own[i], other->directory) == 0 || strcmp(own[i], other->data_directory) == 0))
+			return own[i];
+	return NULL;
+}
+
 /* Finds addresses and directories that two servers of a machine share. Each may be right on its own. */
 static void check_places(struct report *r, const struct config *c, const char *name,
                          const struct config *others, unsigned n)
@@ -63,9 +76,9 @@ static void check_places(struct report *r, const struct config *c, const char *n
 		if (strcmp(o->listen, c->listen) == 0)
 			report_say(r, REPORT_ERROR, "%s listens on %s, where %s %u does", name, c->listen,
 			           config_kind_name(o->kind), o->id);
-		else if (strcmp(o->directory, c->directory) == 0)
+		else if (shared_directory(c, o))
 			report_say(r, REPORT_ERROR, "%s keeps its data in %s, where %s %u does", name,
-			           c->directory, config_kind_name(o->kind), o->id);
+			           shared_directory(c, o), config_kind_name(o->kind), o->id);
 	}
 }
 
@@ -121,6 +134,43 @@ static void check_mount(struct report *r, const struct config *c, const char *pa
 		           "directory, or a path that does not exist yet", path, c->mount);
 }
 
+/* Either of the two disks may be missing, and then the server does not start. */
+static void check_data_directory(struct report *r, const struct config *c, const char *path)
+{
+	const char *data = c->data_directory;
+	char *of_ssd = mounts_missing(c->directory), *missing = mounts_missing(data);
+	char *advice = file_system_advice(data);
+	const int rc = find_directory(data);
+
+	if (of_ssd)
+		report_say(r, REPORT_NOTICE, "%s: the SSD for %s is not mounted: mount %s", path, c->directory,
+		           of_ssd);
+	if (missing)
+		report_say(r, REPORT_NOTICE, "%s: the slow disk for %s is not mounted: mount %s", path, data,
+		           missing);
+	else if (rc == -ENOENT || rc == -ENOTDIR)
+		report_say(r, REPORT_NOTICE, "%s: this machine has no directory %s: mount the slow disk, or "
+		           "correct data_directory", path, data);
+	else if (files_move_is_unfinished(c))
+		report_say(r, REPORT_NOTICE,
+		           "%s: the journal and index of core server %" PRIu32 " have not "
+		           "left %s yet: run distcloud disk move-index %" PRIu32 " %s",
+		           path, c->id, data, c->id, c->directory);
+	else if (files_have_identity(c) && !files_have_data_identity(c))
+		report_say(r, REPORT_NOTICE, "%s: %s does not have the data of core server %" PRIu32 ": mount "
+		           "its slow disk there. If that is lost, run distcloud disk replace %" PRIu32, path,
+		           data, c->id, c->id);
+	else if (!of_ssd && !files_have_identity(c) && files_have_data_identity(c))
+		report_say(r, REPORT_NOTICE, "%s: %s does not have the index of core server %" PRIu32 ": mount "
+		           "its SSD. If that is lost, run distcloud disk replace %" PRIu32, path, c->directory,
+		           c->id, c->id);
+	if (advice)
+		report_say(r, REPORT_NOTICE, "%s", advice);
+	mem_free(advice);
+	mem_free(missing);
+	mem_free(of_ssd);
+}
+
 /* The server makes all directories of the path, so only a file can be in its way. */
 static void check_directory(struct report *r, const struct config *c, const char *path)
 {
@@ -132,6 +182,8 @@ static void check_directory(struct report *r, const struct config *c, const char
 	if (c->directory[0] && find_directory(c->directory) == -ENOTDIR)
 		report_say(r, REPORT_NOTICE, "%s: this machine cannot keep data in %s: a file is in the way: "
 		           "name a directory, or a path that does not exist yet", path, c->directory);
+	if (c->data_directory[0])
+		check_data_directory(r, c, path);
 }
 
 static void check_page(struct report *r, const struct config *c, const char *path)
@@ -216,8 +268,8 @@ static enum ctl_exit run_check(struct ctl *c, const char *path)
 static const char check_help[] =
 	"usage: distcloud check [--network] [CONFIG]\n\n"
 	"Prints what the configuration file of a machine, of a server or of the cluster says, and everything\n"
-	"that is wrong with it. Nothing is started or asked. Exit code 1 if something in it is probably a\n"
-	"mistake, 2 if the file is refused.\n"
+	"that is wrong with it. Nothing is started, and only a core server with a disk beyond 16 TiB is\n"
+	"asked. Exit code 1 if something in it is probably a mistake, 2 if the file is refused.\n"
 	"\n"
 	"With --network it tries the ports of core and hint servers in both directions instead, measures\n"
 	"round trips, loss, MTU, clocks and the disks' sync latency, and says how often a database here can\n"

@@ -21,10 +21,10 @@ static bool is_new(const char *file, const char *name)
 		return false;
 	}
 	snprintf(identity, sizeof(identity), "%s/identity", c.directory);
-	if (access(identity, F_OK) < 0)
+	if (access(identity, F_OK) < 0 && !files_have_data_identity(&c) && !files_move_is_unfinished(&c))
 		return true;
 	fprintf(stderr, "distcloud: %s has its directory already, %s: name the server that is new, such as "
-	        "distcloud format core2\n", name, c.directory);
+	        "distcloud format core2\n", name, access(identity, F_OK) == 0 ? c.directory : c.data_directory);
 	return false;
 }
 

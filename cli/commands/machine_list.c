@@ -106,6 +106,16 @@ static json_t *machine_rows(struct ctl *c UNUSED, const struct cluster_status *s
 
 /* --- disks --- */
 
+static const char *cell_directories(const json_t *row, const char *key)
+{
+	static char text[2 * CONFIG_PATH_MAX + 16];
+
+	if (!*ctl_text(row, "data_directory"))
+		return cell_known(row, key);
+	snprintf(text, sizeof(text), "%s, data on %s", ctl_text(row, key), ctl_text(row, "data_directory"));
+	return text;
+}
+
 static const struct column disk_columns[] = {
 	{"MACHINE", -7, 2, ctl_text, "machine"},
 	{"DISK", -5, 1, cell_known, "name"},
@@ -114,9 +124,14 @@ static const struct column disk_columns[] = {
 	{"STATE", -5, 1, ctl_text, "state"},
 	{"TOTAL", 10, 1, cell_space, "total"},
 	{"FREE", 10, 2, cell_space, "free"},
-	{"DIRECTORY", 0, 0, cell_known, "directory"},
+	{"DIRECTORY", 0, 0, cell_directories, "directory"},
 	{0},
 };
+
+static void put_path(const struct ctl *c, json_t *row, const char *key, const char *path)
+{
+	json_object_set_new(row, key, admin_path(c->json ? path : ctl_shown(path)));
+}
 
 /* A dead server cannot say where it was, but its machine's configuration does. */
 static void add_configured(const struct ctl *c, json_t *row, server_id_t id)
@@ -130,10 +145,11 @@ static void add_configured(const struct ctl *c, json_t *row, server_id_t id)
 			continue;
 		admin_put_text(row, "name", here->name);
 		config_find_file(c->config_path, here->name, file);
-		if (config_load_server(server, file, here->name, SERVER_CORE, why, sizeof(why)) == 0)
-			json_object_set_new(
-				row, "directory",
-				admin_path(c->json ? server->directory : ctl_shown(server->directory)));
+		if (config_load_server(server, file, here->name, SERVER_CORE, why, sizeof(why)) < 0)
+			continue;
+		put_path(c, row, "directory", server->directory);
+		if (server->data_directory[0])
+			put_path(c, row, "data_directory", server->data_directory);
 	}
 	mem_free(server);
 }
@@ -148,6 +164,8 @@ static void take_place(struct ctl *c UNUSED, const struct status_server *server,
 			continue;
 		admin_put_text(row, "name", ctl_text(answer, "name"));
 		admin_put_text(row, "directory", ctl_text(answer, "directory"));
+		if (*ctl_text(answer, "data_directory"))
+			admin_put_text(row, "data_directory", ctl_text(answer, "data_directory"));
 	}
 }
 

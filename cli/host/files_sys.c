@@ -2,6 +2,7 @@
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
+#include "common/server/data_dir.h"
 #include "common/server/dir_lock.h"
 
 #include <dirent.h>
@@ -153,6 +154,23 @@ void files_remove(const char *dir, const char *name)
 		(void)sync_parent(path);
 }
 
+static uint64_t counted_bytes; /* nftw() passes no context */
+
+static int count_one(const char *path UNUSED, const struct stat *st, int type, struct FTW *at UNUSED)
+{
+	counted_bytes += type == FTW_F ? (uint64_t)st->st_blocks * S_BLKSIZE : 0;
+	return 0;
+}
+
+uint64_t files_bytes(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	counted_bytes = 0;
+	(void)nftw(below(dir, name, path), count_one, 8, FTW_PHYS);
+	return counted_bytes;
+}
+
 bool files_dir_is_empty(const char *path, char one[256])
 {
 	DIR *dir = opendir(path);
@@ -294,32 +312,73 @@ void files_stop_server(const char *dir)
 		usleep(STOP_LOOK_EVERY_US);
 }
 
-bool files_have_identity(const struct config *server)
+bool files_read_owner(const char *dir, char out[FILES_OWNER_BYTES])
 {
-	char path[PATH_BYTES], mine[128], found[128] = "";
-	FILE *f = fopen(below(server->directory, "identity", path), "re");
+	char path[PATH_BYTES];
+	FILE *f = fopen(below(dir, "identity", path), "re");
+	const bool good = f && fgets(out, FILES_OWNER_BYTES, f) && strchr(out, '\n');
 
-	snprintf(mine, sizeof(mine), "%s server %" PRIu32 " of cluster %" PRIu64 "\n",
-	         config_kind_name(server->kind), server->id, server->cluster);
-	if (f && !fgets(found, sizeof(found), f))
-		found[0] = '\0';
 	if (f)
 		fclose(f);
-	return strcmp(found, mine) == 0;
+	out[good ? strcspn(out, "\n") : 0] = '\0';
+	return good;
+}
+
+static bool has_identity(const struct config *server, const char *dir)
+{
+	char mine[FILES_OWNER_BYTES], found[FILES_OWNER_BYTES];
+
+	snprintf(mine, sizeof(mine), "%s server %" PRIu32 " of cluster %" PRIu64,
+	         config_kind_name(server->kind), server->id, server->cluster);
+	return files_read_owner(dir, found) && strcmp(found, mine) == 0;
+}
+
+bool files_have_identity(const struct config *server)
+{
+	return has_identity(server, server->directory);
+}
+
+bool files_have_data_identity(const struct config *server)
+{
+	struct data_label label;
+
+	return server->data_directory[0] && data_label_read(server->data_directory, &label) == 0 &&
+	       label.server == server->id && label.cluster == server->cluster;
+}
+
+bool files_move_is_unfinished(const struct config *server)
+{
+	return server->data_directory[0] && (has_identity(server, server->data_directory) ||
+	                                     files_exist(server->directory, DATA_DIR_MOVING));
+}
+
+/* data.1, data.2 and so on, which a large store has. */
+static void remove_further_data(const char *path)
+{
+	DIR *dir = opendir(path);
+	const struct dirent *e;
+
+	while (dir && (e = readdir(dir))) {
+		const char *number = strncmp(e->d_name, "data.", 5) == 0 ? e->d_name + 5 : "";
+
+		if (number[0] && !number[strspn(number, "0123456789")])
+			files_remove(path, e->d_name);
+	}
+	if (dir)
+		closedir(dir);
 }
 
 /* The identity is written before a server's data, and deleted after it. Only an access server gets its keys
  * before that. What else lies in a directory without an identity is somebody else's, whatever its name. */
-bool files_erase_server(const struct config *server)
+static bool erase_place(const struct config *server, const char *dir, bool own)
 {
 	static const char *const stored[] = {
 		"data", "journal", "index", "catalog.seen", "catalog.notes", "catalog.notes.new",
 		"scrub", "scrub.new",
 		"backups", "votes.log", "catalog", "snapshot.in", "snapshot.out", "incidents", "history.rrd",
-		"restores", ".restoring", "hints.new", "hints", "stopped.new", "stopped", "tls", "identity",
+		"restores", ".restoring", "hints.new", "hints", "stopped.new", "stopped", "tls",
+		DATA_DIR_MOVING, "identity",
 	};
-	const char *dir = server->directory;
-	const bool own = files_have_identity(server);
 	char path[PATH_BYTES];
 	struct stat lock;
 
@@ -327,6 +386,8 @@ bool files_erase_server(const struct config *server)
 		return true;
 	if (files_in_use(dir))
 		return setup_fail("a server still runs on %s: stop it, and repeat this command", dir);
+	if (own && server->kind == SERVER_CORE)
+		remove_further_data(dir);
 	for (unsigned i = 0; own && i < ARRAY_LEN(stored); i++)
 		files_remove(dir, stored[i]);
 	if (server->kind == SERVER_ACCESS)
@@ -340,4 +401,20 @@ bool files_erase_server(const struct config *server)
 	if (user_owns(dir) && chown(dir, 0, 0) < 0)
 		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));
 	return true;
+}
+
+/* The directory goes last, since DISK_FORMATTING there stands for both. */
+bool files_erase_server(const struct config *server)
+{
+	const char *data = server->data_directory;
+	const bool own_data = data[0] && (files_have_data_identity(server) || has_identity(server, data));
+	const bool own = files_have_identity(server) ||
+	                 (own_data && !files_exist(server->directory, "identity") &&
+	                  files_exist(server->directory, DATA_DIR_MOVING));
+
+	if (data[0] && own && files_in_use(server->directory))
+		return setup_fail("a server still runs on %s: stop it, and repeat this command",
+		                  server->directory);
+	return (!data[0] || erase_place(server, data, own_data)) &&
+	       erase_place(server, server->directory, own);
 }

@@ -5,21 +5,76 @@
 #include "common/topology/map.h"
 
 #define SEE_MANUAL "; see reference/hardware.md"
-#define MEMORY_GOOD_SHARE 256   /* of the data: 4 GiB for each TiB hold the index */
-#define MEMORY_LEAST_SHARE 1024
+#define MEMORY_OF_SERVER ((uint64_t)1 << 30)
+#define MEMORY_FLASH_SHARE 4096   /* of the data: 0.25 GiB for each TiB */
+#define MEMORY_SPINNING_SHARE 256 /* 4 GiB for each TiB hold the whole index */
+#define SSD_SHARE 50              /* of the slow disks */
+
+#define FOR_EACH_DISK(h, d) for (const struct hardware_disk *d = (h)->disk; d < (h)->disk + (h)->disks; d++)
 
 static uint64_t wanted(const struct hardware_disk *d)
 {
-	return d->capacity ? MIN(d->capacity, d->bytes) : d->bytes;
+	return d->capacity ? MIN(d->capacity, d->data.bytes) : d->data.bytes;
+}
+
+static uint64_t can_store(const struct hardware_disk *d)
+{
+	return MIN(wanted(d), d->limit);
+}
+
+/* The kernel and file systems keep a part of what was bought for themselves. */
+static bool falls_short(uint64_t has, uint64_t needs)
+{
+	return has < needs - needs / 10;
 }
 
 char *hardware_cut_short(const struct hardware_disk *d)
 {
-	if (wanted(d) <= CAPACITY_MAX)
+	if (d->silent && wanted(d) > CAPACITY_MAX)
+		return mem_printf("%s is on a file system of %s, and its core server does not say how much of "
+		                  "that it can use: run this as root, once the server has started" SEE_MANUAL,
+		                  d->data.dir, ctl_size_text(d->data.bytes));
+	if (wanted(d) <= d->limit)
 		return NULL;
-	return mem_printf("%s is on a file system of %s, but a core server stores at most %s" SEE_MANUAL,
-	                  d->dir, ctl_size_text(d->bytes), ctl_size_text(CAPACITY_MAX));
+	if (d->limit > CAPACITY_MAX)
+		return mem_printf(
+			"%s is on a file system of %s, but a core server stores at most %s" SEE_MANUAL,
+			d->data.dir, ctl_size_text(d->data.bytes), ctl_size_text(d->limit));
+	return mem_printf("%s is on a file system of %s, but its core server stores at most %s so far, which "
+	                  "leaves %s unused: run distcloud disk grow %s" SEE_MANUAL,
+	                  d->data.dir, ctl_size_text(d->data.bytes), ctl_size_text(d->limit),
+	                  ctl_size_text(MIN(wanted(d), CAPACITY_LARGE_MAX) - d->limit), d->name);
 }
+
+/* --- an SSD in front of slow disks --- */
+
+char *hardware_small_ssd(const struct hardware *h, const struct hardware_disk *d)
+{
+	uint64_t behind = 0;
+
+	FOR_EACH_DISK(h, o)
+		if (o->split && o->index.device == d->index.device)
+			behind += can_store(o);
+	if (!d->split || !falls_short(d->index.bytes, behind / SSD_SHARE))
+		return NULL;
+	return mem_printf(
+		"%s is on a file system of %s, but the journals and indexes of %s on slow disks need "
+		"about %s, or 2 %%. Once it is full, these disks take no more data: use a larger SSD, "
+		"or a further one" SEE_MANUAL,
+		d->index.dir, ctl_size_text(d->index.bytes), ctl_size_text(behind),
+		ctl_size_text(behind / SSD_SHARE));
+}
+
+const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const struct hardware_disk *d)
+{
+	FOR_EACH_DISK(h, o)
+		if (o != d && (d->split || o->split) &&
+		    (o->index.drive == d->index.drive || (o->data.drive && o->data.drive == d->index.drive)))
+			return o;
+	return NULL;
+}
+
+/* --- check --- */
 
 /* Placement uses as many machines as the sites of a file's project have. */
 static bool replicas_lie_apart(const struct map *m, uint16_t site)
@@ -33,50 +88,100 @@ static bool replicas_lie_apart(const struct map *m, uint16_t site)
 	return true;
 }
 
+/* `what`: "file system" or "SSD". */
+static void say_shared(const struct hardware *h, const char *first, const char *second, const char *what,
+                       struct report *r)
+{
+	if (h->map)
+		report_say(r, REPORT_NOTICE, "%s and %s are on one %s, so one disk can hold two replicas of a "
+		           "block: that is safe only once the cluster, and each project in this site, has core "
+		           "servers on three machines" SEE_MANUAL, first, second, what);
+	else
+		report_say(r, REPORT_NOTICE, "%s and %s are on one %s, and no cluster map was found there to "
+		           "tell whether one disk can hold two replicas of a block: run this as root, once the "
+		           "servers have started" SEE_MANUAL, first, second, what);
+}
+
 /* Returns what the servers on the file system of `d` can store; 0 unless `d` is the first of them. */
 static uint64_t judge_disk(const struct hardware *h, const struct hardware_disk *d, struct report *r)
 {
 	const struct hardware_disk *second = NULL, *largest = d;
-	const bool apart = replicas_lie_apart(h->map, d->site);
 	uint64_t stored = 0;
 	char *cut;
 
-	for (const struct hardware_disk *o = h->disk; o < h->disk + h->disks; o++) {
-		if (o->device != d->device)
+	FOR_EACH_DISK(h, o) {
+		if (!o->data.bytes || o->data.device != d->data.device)
 			continue;
 		if (o < d)
 			return 0;
 		second = !second && o > d ? o : second;
 		largest = wanted(o) > wanted(largest) ? o : largest;
-		stored += MIN(wanted(o), CAPACITY_MAX);
+		stored += can_store(o);
 	}
-	cut = stored < d->bytes ? hardware_cut_short(largest) : NULL;
+	cut = stored < d->data.bytes || largest->silent ? hardware_cut_short(largest) : NULL;
 	if (cut)
 		report_say(r, REPORT_NOTICE, "%s", cut);
-	if (cut && apart)
-		report_say(r, REPORT_NOTICE, "another core server beside %s can use the rest of that disk: no "
-		           "block gets two replicas on this machine", largest->dir);
-	if (second && !h->map)
-		report_say(r, REPORT_NOTICE, "%s and %s are on one file system, and no cluster map was found "
-		           "there to tell whether one disk can hold two replicas of a block: run this as root, "
-		           "once the servers have started" SEE_MANUAL, d->dir, second->dir);
-	else if (second && !apart)
-		report_say(r, REPORT_NOTICE, "%s and %s are on one file system, so one disk can hold two "
-		           "replicas of a block: that is safe only once the cluster, and each project in this "
-		           "site, has core servers on three machines" SEE_MANUAL, d->dir, second->dir);
+	if (second && !replicas_lie_apart(h->map, d->site))
+		say_shared(h, d->data.dir, second->data.dir, "file system", r);
 	mem_free(cut);
-	return MIN(stored, d->bytes);
+	return MIN(stored, d->data.bytes);
+}
+
+/* Only the first server on an SSD speaks for it. */
+static void judge_ssd(const struct hardware *h, const struct hardware_disk *d, struct report *r)
+{
+	const struct hardware_disk *other = hardware_shares_ssd(h, d);
+	bool first_on_drive = true, first_on_device = true;
+	char *small;
+
+	for (const struct hardware_disk *o = h->disk; o < d; o++) {
+		first_on_drive &= !o->split || o->index.drive != d->index.drive;
+		first_on_device &= !o->split || o->index.device != d->index.device;
+	}
+	if (other && first_on_drive && !replicas_lie_apart(h->map, d->site))
+		say_shared(h, d->index.dir,
+		           other->index.drive == d->index.drive ? other->index.dir : other->data.dir, "SSD", r);
+	small = first_on_device ? hardware_small_ssd(h, d) : NULL;
+	if (small)
+		report_say(r, REPORT_NOTICE, "%s", small);
+	mem_free(small);
+}
+
+/* `spinning`: the part of `stored` whose index is on a spinning disk. `example` is one of those servers. */
+static void judge_memory(const struct hardware *h, uint64_t stored, uint64_t spinning,
+                         const struct hardware_disk *example, struct report *r)
+{
+	const uint64_t on_flash = stored / MEMORY_FLASH_SHARE + h->disks * MEMORY_OF_SERVER;
+	const uint64_t more = spinning / MEMORY_SPINNING_SHARE - spinning / MEMORY_FLASH_SHARE;
+
+	if (more > MEMORY_OF_SERVER && falls_short(h->memory, on_flash + more))
+		report_say(r, REPORT_NOTICE, "%s of memory is too little for %s whose index is on a spinning "
+		           "disk, as in %s: that needs 4 GiB for each TiB, or requests wait for seeks. Give "
+		           "this machine %s, or move each such index to an SSD, as by distcloud disk "
+		           "move-index %s DIRECTORY: then it needs %s" SEE_MANUAL, ctl_size_text(h->memory),
+		           ctl_size_text(spinning), example->index.dir, ctl_size_text(on_flash + more),
+		           example->name, ctl_size_text(on_flash));
+	else if (falls_short(h->memory, on_flash))
+		report_say(r, REPORT_NOTICE, "%s of memory is too little for %u core server%s that can store "
+		           "%s: give this machine %s, which is 0.25 GiB for each TiB and 1 GiB for each core "
+		           "server" SEE_MANUAL, ctl_size_text(h->memory), h->disks, h->disks == 1 ? "" : "s",
+		           ctl_size_text(stored), ctl_size_text(on_flash));
 }
 
 void hardware_judge(const struct hardware *h, struct report *r)
 {
-	uint64_t stored = 0;
+	const struct hardware_disk *example = NULL;
+	uint64_t stored = 0, spinning = 0;
 
-	for (unsigned i = 0; i < h->disks; i++)
-		stored += judge_disk(h, &h->disk[i], r);
-	if (h->memory && h->memory < stored / MEMORY_LEAST_SHARE)
-		report_say(r, REPORT_NOTICE, "%s of memory is far too little for core servers that can store "
-		           "%s: as they fill, requests wait for the index to be read; give this machine %s"
-		           SEE_MANUAL, ctl_size_text(h->memory), ctl_size_text(stored),
-		           ctl_size_text(stored / MEMORY_GOOD_SHARE));
+	FOR_EACH_DISK(h, d) {
+		const uint64_t bytes = d->data.bytes ? judge_disk(h, d, r) : 0;
+
+		if (d->split)
+			judge_ssd(h, d, r);
+		stored += bytes;
+		spinning += d->index.spins ? bytes : 0;
+		example = !example && d->index.spins ? d : example;
+	}
+	if (h->memory)
+		judge_memory(h, stored, spinning, example, r);
 }

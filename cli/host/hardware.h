@@ -7,11 +7,22 @@
 struct map;
 
 /* --- hardware.c --- */
+struct hardware_place { /* a directory */
+	char dir[CONFIG_PATH_MAX];
+	uint64_t device, bytes; /* of its file system; 0 bytes: it was not measured */
+	uint64_t free;          /* likewise */
+	uint64_t drive;         /* the same for the partitions and logical volumes of one disk */
+	bool spins;
+};
+
 struct hardware_disk { /* of a core server */
-	const char *dir;
+	char name[CONFIG_NAME_MAX]; /* in [machine], or else its id */
 	uint16_t site;
-	uint64_t capacity;      /* as configured; 0: the whole file system */
-	uint64_t device, bytes; /* of its file system */
+	uint64_t capacity; /* as configured; 0: the whole file system */
+	uint64_t limit;    /* of its store's format */
+	bool silent;       /* it has not told that, so `limit` may be too high */
+	bool split;        /* it has a data_directory. Otherwise both places are the same */
+	struct hardware_place data, index;
 };
 
 struct hardware {
@@ -23,8 +34,17 @@ struct hardware {
 
 /* A sentence if the server's limit leaves a part of the disk unused, or NULL. mem_free() it. */
 char *hardware_cut_short(const struct hardware_disk *d);
+/* A sentence if the file system with the index of `d` is too small for the slow disks behind it, or NULL.
+ * mem_free() it. */
+char *hardware_small_ssd(const struct hardware *h, const struct hardware_disk *d);
+/* The first other core server that is lost together with the index of `d`, if one of the two has a slow disk;
+ * NULL: none. */
+const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const struct hardware_disk *d);
 void hardware_judge(const struct hardware *h, struct report *r);
 
 /* --- hardware_sys.c --- */
-bool hardware_measure(const struct config *core, struct hardware_disk *out); /* its directory need not exist */
-void hardware_check(const struct config *servers, unsigned n, struct report *r); /* of any kind */
+/* Its directory need not exist. Without `with_data` a data_directory is not touched, since its disk may hang.
+ * The limit is that of a new server. */
+bool hardware_measure(const struct config *core, bool with_data, struct hardware_disk *out);
+/* The servers are of any kind. One whose disk is beyond 16 TiB is asked for its limit. */
+void hardware_check(const struct config *servers, unsigned n, struct report *r);

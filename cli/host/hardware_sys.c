@@ -1,16 +1,82 @@
 #include "cli/host/hardware.h"
 
+#include "cli/host/system.h"
+#include "cli/rpc/rpc.h"
 #include "common/base/mem.h"
+#include "common/topology/capacity.h"
 #include "core-server/notes.h"
 
+#include <glob.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 
-bool hardware_measure(const struct config *core, struct hardware_disk *out)
+#define ANSWERS_WITHIN (2 * NSEC_SEC)
+#define LAYERS_MAX 8 /* such as a logical volume on an encrypted partition */
+
+/* --- the disk below a file system, as far as sysfs tells --- */
+
+static void block_path(dev_t device, const char *below, char out[PATH_MAX])
 {
-	char *path = mem_printf("%s", core->directory), *at = path;
+	snprintf(out, PATH_MAX, "/sys/dev/block/%u:%u/%s", major(device), minor(device), below);
+}
+
+/* Leaves *device as it is if there is no such file. */
+static bool read_device(const char *path, dev_t *device)
+{
+	FILE *f = fopen(path, "re");
+	unsigned high, low;
+	const bool good = f && fscanf(f, "%u:%u", &high, &low) == 2;
+
+	if (f)
+		fclose(f);
+	if (good)
+		*device = makedev(high, low);
+	return good;
+}
+
+/* From a partition to its disk, or from a mapped device to the only one below it. An array is one drive. */
+static bool step_down(dev_t *device)
+{
+	char path[PATH_MAX];
+	glob_t below;
+	bool found;
+
+	block_path(*device, "partition", path);
+	if (files_exist(path, NULL)) {
+		block_path(*device, "../dev", path);
+		return read_device(path, device);
+	}
+	block_path(*device, "slaves/*/dev", path);
+	if (glob(path, GLOB_NOSORT, NULL, &below) != 0)
+		return false;
+	found = below.gl_pathc == 1 && read_device(below.gl_pathv[0], device);
+	globfree(&below);
+	return found;
+}
+
+static bool spins(dev_t drive)
+{
+	char path[PATH_MAX];
+	FILE *f;
+	bool rotational;
+
+	block_path(drive, "queue/rotational", path);
+	f = fopen(path, "re");
+	rotational = f && fgetc(f) == '1';
+	if (f)
+		fclose(f);
+	return rotational;
+}
+
+/* --- a core server --- */
+
+static bool measure_place(const char *dir, struct hardware_place *out)
+{
+	char *path = mem_printf("%s", dir), *at = path;
 	struct statvfs fs;
 	struct stat st;
 	bool good;
@@ -18,12 +84,40 @@ bool hardware_measure(const struct config *core, struct hardware_disk *out)
 	while (!(good = stat(at, &st) == 0) && errno == ENOENT && strlen(at) > 1)
 		at = dirname(at);
 	good = good && statvfs(at, &fs) == 0;
-	if (good)
-		*out = (struct hardware_disk){core->directory, core->own_site, core->capacity, st.st_dev,
-		                              (uint64_t)fs.f_blocks * fs.f_frsize};
+	if (good) {
+		dev_t drive = major(st.st_dev) ? st.st_dev : mounts_source(at, st.st_dev);
+
+		for (unsigned i = 0; i < LAYERS_MAX && step_down(&drive); i++)
+			continue;
+		*out = (struct hardware_place){.device = st.st_dev, .drive = drive, .spins = spins(drive),
+		                               .bytes = (uint64_t)fs.f_blocks * fs.f_frsize,
+		                               .free = (uint64_t)fs.f_bavail * fs.f_frsize};
+		snprintf(out->dir, sizeof(out->dir), "%s", dir);
+	}
 	mem_free(path);
 	return good;
 }
+
+bool hardware_measure(const struct config *core, bool with_data, struct hardware_disk *out)
+{
+	*out = (struct hardware_disk){.site = core->own_site,
+	                              .capacity = core->capacity,
+	                              .limit = CAPACITY_LARGE_MAX,
+	                              .split = core->data_directory[0] != '\0'};
+	snprintf(out->name, sizeof(out->name), "%" PRIu32, core->id);
+	for (const struct config_here *here = core->here; here < core->here + core->servers; here++)
+		if (here->id == core->id)
+			memcpy(out->name, here->name, sizeof(out->name));
+	if (!measure_place(core->directory, &out->index))
+		return false;
+	if (!out->split)
+		out->data = out->index;
+	else if (with_data && files_exist(core->data_directory, NULL))
+		(void)measure_place(core->data_directory, &out->data);
+	return true;
+}
+
+/* --- the machine --- */
 
 /* A container may show its own share there, unlike in sysinfo(). */
 static uint64_t memory_bytes(void)
@@ -56,14 +150,41 @@ static void take_newer(struct notes *newest, const char *dir)
 	}
 }
 
+/* Only the running server can read its store's format. A release that tells no limit has 16 TiB. */
+static void ask_for_limit(const char *config_path, const struct config *core, struct hardware_disk *d)
+{
+	struct ctl c = {.config = core, .config_path = config_path};
+	json_t *stats = NULL;
+
+	d->silent = true;
+	if (!files_in_use(core->directory) || ask_new(&c.ask, core->cluster, config_path, NULL) < 0)
+		return;
+	log_init("distcloud", LOG_ERROR);
+	ctl_load_keys(&c);
+	if (ask(c.ask, core->id, core->listen, core->id, "stats", NULL, ANSWERS_WITHIN, &stats) == 0) {
+		d->limit = MAX(ctl_number(stats, "capacity_limit"), CAPACITY_MAX);
+		d->silent = false;
+	}
+	json_decref(stats);
+	ask_free(c.ask);
+	mem_free(c.keys);
+}
+
+static bool may_be_formatted(const struct config *core)
+{
+	return files_exist(core->directory, "identity") || errno != ENOENT;
+}
+
 void hardware_check(const struct config *servers, unsigned n, struct report *r)
 {
 	struct hardware h = {.memory = memory_bytes()};
 	struct notes notes = {0};
 
 	for (const struct config *c = servers; c < servers + n && h.disks < ARRAY_LEN(h.disk); c++) {
-		if (c->kind != SERVER_CORE || !hardware_measure(c, &h.disk[h.disks]))
+		if (c->kind != SERVER_CORE || !hardware_measure(c, true, &h.disk[h.disks]))
 			continue;
+		if (h.disk[h.disks].data.bytes > CAPACITY_MAX && may_be_formatted(c))
+			ask_for_limit(r->path, c, &h.disk[h.disks]);
 		h.disks++;
 		take_newer(&notes, c->directory);
 	}

@@ -28,8 +28,9 @@ int ctl_program_path(char *out, size_t size, const char *kind)
 	return ctl_beside_program(out, size, name);
 }
 
-/* `name` NULL: `file` is the server's own. */
-static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind, bool confined)
+/* `name` NULL: `file` is the server's own. It runs as the owner of `owned`, unless that is NULL. */
+static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind, const char *option,
+                                 const char *owned)
 {
 	char program[PATH_MAX];
 	int state;
@@ -39,8 +40,8 @@ static enum ctl_exit run_program(const char *file, const char *name, enum server
 		return CTL_FAILED;
 	pid = fork();
 	if (pid == 0) {
-		if (!confined || user_become())
-			execl(program, program, "--format", "--config", file, name ? "--name" : NULL, name,
+		if (!owned || user_become_owner(owned))
+			execl(program, program, option, "--config", file, name ? "--name" : NULL, name,
 			      (char *)NULL);
 		fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
 		        err_text(-errno));
@@ -60,9 +61,17 @@ enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_mac
 		fprintf(stderr, "distcloud: %s\n", why);
 		return CTL_FAILED;
 	}
+	if (c.data_directory[0] && !mounts_have_both(c.directory, c.data_directory))
+		return CTL_FAILED;
 	if (c.kind != SERVER_ACCESS)
-		return run_program(file, name, c.kind, user_confine(file, name, &c, new_machine));
+		return run_program(file, name, c.kind, "--format",
+		                   user_confine(file, name, &c, new_machine) ? c.directory : NULL);
 	fprintf(stderr, "distcloud: %s: an access server stores nothing and needs no format; start "
 	        "distcloud-access\n", file);
 	return CTL_FAILED;
+}
+
+bool ctl_move_index(const char *file, const char *name, const struct config *server)
+{
+	return run_program(file, name, SERVER_CORE, "--move-index", server->data_directory) == CTL_OK;
 }

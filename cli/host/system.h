@@ -3,6 +3,8 @@
 
 #include "cli/output/output.h"
 
+#include <sys/types.h>
+
 #define SYSTEM_CONFIG_DIR "/etc/distcloud"
 #define SYSTEM_UNITS_DIR "/etc/systemd/system"
 #define DRILL_TIMER "distcloud-drill.timer"
@@ -15,6 +17,7 @@
 #define NOTIFY_STATE "notify-%" PRIu64 ".json" /* of that cluster, beside the configuration */
 #define DISK_FORMATTING ".formatting" /* these two: disk.h */
 #define DISK_REBUILDING ".rebuilding"
+#define FILES_OWNER_BYTES 128
 
 struct host {
 	char name[32];               /* the first part of its host name */
@@ -48,18 +51,38 @@ bool files_dir_is_empty(const char *dir, char one[256]);
 bool files_within(const char *inner, const char *outer); /* or the same */
 bool files_share_device(const char *a, const char *b);
 bool files_have_identity(const struct config *server); /* its directory says that it is this server's */
+bool files_have_data_identity(const struct config *server); /* the same of its data_directory */
+bool files_move_is_unfinished(const struct config *server); /* that of disk move-index */
+/* The first line of a directory's identity, such as "core server 11 of cluster 1". False, silently: none. */
+bool files_read_owner(const char *dir, char out[FILES_OWNER_BYTES]);
+uint64_t files_bytes(const char *dir, const char *name); /* that it takes on its disk, with all below it */
 bool files_in_use(const char *dir); /* a server holds its lock */
 bool files_stay_in_use(const char *dir); /* ... also after the time that a killed one needs to end */
 void files_stop_server(const char *dir); /* whoever has started the one that holds it; waits for its end */
 int files_opened_by(const char *mount); /* a process with an open file there, in any namespace; 0: none */
-/* Deletes what this server has stored, and nothing else. False if it runs. */
+/* Deletes what this server has stored, in both of its directories, and nothing else. False if it runs. */
 bool files_erase_server(const struct config *server);
 
+/* --- mounts_sys.c --- */
+/* False if /etc/fstab names a place for a core server's SSD or slow disk that is not mounted. The other
+ * functions are silent. */
+bool mounts_have_both(const char *dir, const char *data);
+/* The place in /etc/fstab, at or above `path`, on which nothing is mounted; NULL: none. mem_free() it. */
+char *mounts_missing(const char *path);
+bool mounts_is_mount_point(const char *dir);
+/* The block device that is mounted where `path` lies, for file systems such as btrfs whose files do not tell
+ * it. Without one it returns `otherwise`. */
+dev_t mounts_source(const char *path, dev_t otherwise);
+
 /* --- user_sys.c: hint and core servers of new installations run as the user distcloud --- */
-/* Before a server is formatted: gives it its directory, if that is empty, and a sandbox. `new_machine`: the
+/* Before a server is formatted: gives it its directories, if they are empty, and a sandbox. `new_machine`: the
  * user is created. False, with a notice where it is unexpected: the server runs as whoever starts it. */
 bool user_confine(const char *file, const char *name, const struct config *server, bool new_machine);
 void user_release(const char *name); /* removes the sandbox */
+/* For a server that has run in its data_directory so far: makes its directory, with the same owner, and lets a
+ * sandbox write both. */
+bool user_add_directory(const char *file, const char *name, const struct config *server);
+bool user_become_owner(const char *dir); /* silent, for a child process */
 bool user_owns(const char *dir);
 bool user_become(void); /* silent, for a child process */
 
@@ -91,6 +114,7 @@ MUST_CHECK int ctl_program_path(char *out, size_t size, const char *kind);   /* 
 /* Formats one server of that file by running its program; name NULL: its only one. new_machine: as in
  * user_confine(). */
 enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine);
+bool ctl_move_index(const char *file, const char *name, const struct config *server); /* likewise */
 
 /* --- path_sys.c --- */
 /* The path in the datastore that the user means: one below a mount of a datastore on this machine

@@ -1,5 +1,5 @@
 /* Least privilege. The shared unit has to suit servers that run as root, with their data anywhere. So each new
- * hint or core server gets two drop-ins: a link to the sandbox, and the directory that it writes. */
+ * hint or core server gets two drop-ins: a link to the sandbox, and the directories that it writes. */
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
@@ -31,6 +31,14 @@ bool user_become(void)
 
 	return user && chdir("/") == 0 && setgroups(0, NULL) == 0 && setgid(user->pw_gid) == 0 &&
 	       setuid(user->pw_uid) == 0;
+}
+
+bool user_become_owner(const char *dir)
+{
+	struct stat st;
+
+	return stat(dir, &st) == 0 && chdir("/") == 0 && setgroups(0, NULL) == 0 && setgid(st.st_gid) == 0 &&
+	       setuid(st.st_uid) == 0;
 }
 
 static bool create(void)
@@ -91,20 +99,32 @@ void user_release(const char *name)
 	mem_free(dir);
 }
 
-static bool write_drop_ins(const char *name, const char *data, const char *sandbox)
+static bool write_directories(const char *name, const struct config *server)
+{
+	const bool split = server->data_directory[0] != '\0';
+	char *dir = drop_ins(name), *file = mem_printf("%s/" DIRECTORY_FILE, dir);
+	char *paths = mem_printf("%s%s%s", server->directory, split ? " " : "", server->data_directory);
+	char *text = mem_printf("# The only %s.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nBindPaths=%s\n",
+	                        split ? "directories that this server may write. Change them if one moves"
+	                              : "directory that this server may write. Change it if that moves",
+	                        paths, paths);
+	const bool good = files_write(file, text, strlen(text), 0644);
+
+	mem_free(text);
+	mem_free(paths);
+	mem_free(file);
+	mem_free(dir);
+	return good;
+}
+
+static bool write_drop_ins(const char *name, const struct config *server, const char *sandbox)
 {
 	char *dir = drop_ins(name), *link = mem_printf("%s/" SANDBOX_LINK, dir);
-	char *file = mem_printf("%s/" DIRECTORY_FILE, dir);
-	char *text = mem_printf("# The only directory that this server may write. Change it if that moves.\n"
-	                        "[Unit]\nRequiresMountsFor=%s\n[Service]\nBindPaths=%s\n", data, data);
 	bool good;
 
 	(void)unlink(link);
-	good = files_make_dir(dir, 0755) && symlink(sandbox, link) == 0 &&
-	       files_write(file, text, strlen(text), 0644);
+	good = files_make_dir(dir, 0755) && symlink(sandbox, link) == 0 && write_directories(name, server);
 	reload();
-	mem_free(text);
-	mem_free(file);
 	mem_free(link);
 	mem_free(dir);
 	return good;
@@ -112,25 +132,35 @@ static bool write_drop_ins(const char *name, const char *data, const char *sandb
 
 /* --- the whole --- */
 
-/* NULL, or what is against it. */
-static const char *confine(const char *file, const char *name, const struct config *server, const char *sandbox)
+/* This and the next return NULL, or what is against it. */
+static const char *prepare_place(const char *file, const char *dir, enum server_kind kind)
 {
-	const char *dir = server->directory;
 	char program[PATH_MAX], one[256];
-	const struct passwd *user;
 
-	if (!getpwnam(USER) && !create())
-		return "the user " USER " cannot be created";
 	if (dir[0] != '/' || dir[strcspn(dir, " \t\"'\\:%")])
 		return "a unit cannot name its directory";
 	if (!user_owns(dir) && !files_dir_is_empty(dir, one))
 		return "its directory is not empty";
-	snprintf(one, sizeof(one), "distcloud-%s", config_kind_name(server->kind));
-	if (ctl_beside_program(program, sizeof(program), one) < 0 || !files_make_dir(dir, 0750) ||
-	    !can_reach(file, dir, program))
+	if (ctl_program_path(program, sizeof(program), config_kind_name(kind)) < 0 ||
+	    !files_make_dir(dir, 0750) || !can_reach(file, dir, program))
 		return "the user " USER " cannot reach its directory, its configuration or its program";
+	return NULL;
+}
+
+static const char *confine(const char *file, const char *name, const struct config *server, const char *sandbox)
+{
+	const char *data = server->data_directory, *against;
+	const struct passwd *user;
+
+	if (!getpwnam(USER) && !create())
+		return "the user " USER " cannot be created";
+	if ((data[0] && (against = prepare_place(file, data, server->kind))) ||
+	    (against = prepare_place(file, server->directory, server->kind)))
+		return against;
 	user = getpwnam(USER);
-	if (!write_drop_ins(name, dir, sandbox) || chown(dir, user->pw_uid, user->pw_gid) < 0)
+	if (!write_drop_ins(name, server, sandbox) ||
+	    (data[0] && chown(data, user->pw_uid, user->pw_gid) < 0) ||
+	    chown(server->directory, user->pw_uid, user->pw_gid) < 0)
 		return "its unit or its directory cannot be changed";
 	return NULL;
 }
@@ -149,4 +179,28 @@ bool user_confine(const char *file, const char *name, const struct config *serve
 		return true;
 	user_release(name);
 	return setup_fail("notice: %s will run as root, since %s", name, against);
+}
+
+bool user_add_directory(const char *file, const char *name, const struct config *server)
+{
+	const char *dir = server->directory, *against;
+	char *units = drop_ins(name);
+	const bool sandboxed = strncmp(file, SYSTEM_CONFIG_DIR "/", sizeof(SYSTEM_CONFIG_DIR)) == 0 &&
+	                       files_exist(units, DIRECTORY_FILE);
+	struct stat old;
+
+	mem_free(units);
+	if (user_owns(server->data_directory) && (against = prepare_place(file, dir, server->kind)))
+		return setup_fail("%s cannot use %s, since %s", name, dir, against);
+	if (!files_make_dir(dir, 0750))
+		return false;
+	if (stat(server->data_directory, &old) < 0 || chown(dir, old.st_uid, old.st_gid) < 0)
+		return setup_fail("cannot give %s to the owner of %s: %s", dir, server->data_directory,
+		                  err_text(-errno));
+	if (!sandboxed)
+		return true;
+	if (!write_directories(name, server))
+		return false;
+	reload();
+	return true;
 }

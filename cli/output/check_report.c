@@ -145,6 +145,8 @@ static void add_server(struct report *r, const struct config *c, const char *nam
 	admin_put_text(o, "addr", c->listen);
 	admin_put_text(o, "advertise", c->advertise);
 	admin_put_text(o, "directory", c->directory);
+	if (c->data_directory[0])
+		admin_put_text(o, "data_directory", c->data_directory);
 	admin_put_text(o, "mount", c->mount);
 	admin_put_bool(o, "nfs", c->nfs);
 	admin_put_text(o, "file", file);
@@ -164,6 +166,8 @@ void report_server(struct report *r, const struct config *c)
 	            config_site_name(c, c->own_site));
 	say_advertised(r, c);
 	report_line(r, "directory %s", c->directory);
+	if (c->data_directory[0])
+		report_line(r, "data      %s", c->data_directory);
 	if (c->mount[0])
 		report_line(r, "mount     %s", c->mount);
 	if (c->nfs)
@@ -181,8 +185,11 @@ void report_server_here(struct report *r, const struct config *c, const char *na
 	snprintf(alone, sizeof(alone), "%s alone", config_protocols(c).text);
 	add_server(r, c, name, file);
 	report_line(r, "%-9s id %" PRIu32 ", listens on %s, %s %s%s%s%s", name, c->id, c->listen,
+	            c->data_directory[0] ? "journal and index in" :
 	            c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
 	            c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : alone,
 	            own_file ? "; from " : "", own_file ? file : "", own_file ? " alone" : "");
+	if (c->data_directory[0])
+		report_line(r, "          data in %s", c->data_directory);
 	say_advertised(r, c);
 }

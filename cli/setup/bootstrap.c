@@ -33,7 +33,13 @@ static bool create(struct setup *s, struct plan *p, struct keyring *ca)
 	setup_say(s, "making cluster %s with the id %" PRIu64 ", and its certificate authority", p->config.name,
 	          p->config.cluster);
 	install_say_plan(s, p);
-	return files_write(s->mark, "", 0, 0600) && install_draft(s, p) && install_format(s, ca);
+	if (!files_write(s->mark, "", 0, 0600) || !install_draft(s, p))
+		return false;
+	if (!install_has_slow_disks(s) || slow_disk_judge_ssd(s, NULL, NULL, 0))
+		return install_format(s, ca);
+	files_remove(s->draft, NULL);
+	files_remove(s->mark, NULL);
+	return false;
 }
 
 static bool begin(struct setup *s)

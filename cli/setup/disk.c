@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "cli/rpc/machines.h"
 #include "cli/host/ownership.h"
+#include "cli/setup/edit.h"
 
 #include <stdio.h>
 
@@ -42,14 +43,21 @@ enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work
 
 	w->s = setup_open(c);
 	if (w->s && is_member(w->s) && (w->status = ctl_get_status(&w->s->ctl)) &&
-	    ownership_check(&w->s->ctl, w->status) && (w->certs = ctl_get_certs(&w->s->ctl)))
+	    ownership_check(&w->s->ctl, w->status) && (w->certs = ctl_get_certs(&w->s->ctl))) {
+		w->s->level = w->status->level;
 		code = work(w);
+	}
 	json_decref(w->certs);
 	status_free(w->status);
 	if (w->s)
 		setup_close(w->s);
 	mem_free(w);
 	return code;
+}
+
+bool disk_same_place(const char *a, const char *b)
+{
+	return a[0] && b[0] && files_within(a, b) && files_within(b, a);
 }
 
 bool disk_find(const struct setup *s, const char *which, struct disk *out)
@@ -60,7 +68,8 @@ bool disk_find(const struct setup *s, const char *which, struct disk *out)
 
 		if (!server ||
 		    !(which[0] == '/'
-		              ? files_within(which, server->directory) && files_within(server->directory, which)
+		              ? disk_same_place(which, server->directory) ||
+		                        disk_same_place(which, server->data_directory)
 		              : strcasecmp(which, here->name) == 0 || machine_parse_id(which) == here->id))
 			continue;
 		memcpy(out->name, here->name, sizeof(out->name));
@@ -76,7 +85,73 @@ const struct status_server *disk_entry(const struct cluster_status *status, cons
 	return status_find(status, d->server.id);
 }
 
-/* --- the directory --- */
+const char *disk_places(const struct disk *d)
+{
+	static char text[2 * CONFIG_PATH_MAX + 32];
+
+	snprintf(text, sizeof(text), "%s%s%s", d->server.directory,
+	         d->server.data_directory[0] ? " with its data on " : "", d->server.data_directory);
+	return text;
+}
+
+/* --- the configuration --- */
+
+static void set_key(char **text, const char *section, const char *key, const char *value)
+{
+	char *changed = edit_set(*text, section, key, value);
+
+	mem_free(*text);
+	*text = changed;
+}
+
+/* A server's own file has [server]. In the machine's, its section counts before its line. */
+static void set_places(char **text, const struct disk *d, bool own_file)
+{
+	char *section = own_file ? mem_printf("server") : mem_printf("server %s", d->name);
+	char *line = mem_printf("%" PRIu32 " %s", d->server.id, d->server.directory);
+
+	if (!own_file)
+		set_key(text, "machine", d->name, line);
+	if (own_file || edit_has(*text, section, "directory"))
+		set_key(text, section, "directory", d->server.directory);
+	set_key(text, section, "data_directory", d->server.data_directory);
+	mem_free(line);
+	mem_free(section);
+}
+
+bool disk_write_places(struct setup *s, const struct disk *d)
+{
+	struct config *parsed = mem_new(sizeof(*parsed));
+	char file[CONFIG_PATH_MAX], why[512] = "it would name other directories", *text;
+	bool good, own_file;
+
+	config_find_file(s->path, d->name, file);
+	text = files_read(file);
+	own_file = text && edit_has(text, "server", "kind");
+	if (text)
+		set_places(&text, d, own_file);
+	good = text && ((config_parse(parsed, text, own_file ? "" : d->name, file, why, sizeof(why)) == 0 &&
+	                 disk_same_place(parsed->directory, d->server.directory) &&
+	                 disk_same_place(parsed->data_directory, d->server.data_directory)) ||
+	                setup_fail("cannot change %s: %s. Give %s the directory %s and the data_directory %s "
+	                           "there, and repeat this command",
+	                           file, why, d->name, d->server.directory, d->server.data_directory));
+	good = good && files_replace(file, text) && setup_load(s, s->path);
+	mem_free(text);
+	mem_free(parsed);
+	return good;
+}
+
+/* --- the directories --- */
+
+/* Meanwhile the server looks like one that has lost a disk, though all its data is there. */
+bool disk_has_no_move(const struct disk *d)
+{
+	return !files_move_is_unfinished(&d->server) ||
+	       setup_fail("the journal and index of core server %" PRIu32 " are on their way to %s, and "
+	                  "nothing is overwritten: finish that with distcloud disk move-index %s %s",
+	                  d->server.id, d->server.directory, d->name, d->server.directory);
+}
 
 /* Somebody may have started the server by hand after an interruption. Only a running server writes "hints". */
 bool disk_is_formatted(const struct disk *d)
@@ -84,36 +159,48 @@ bool disk_is_formatted(const struct disk *d)
 	const char *dir = d->server.directory;
 
 	return files_have_identity(&d->server) &&
+	       (!d->server.data_directory[0] || files_have_data_identity(&d->server)) &&
 	       (!files_exist(dir, DISK_FORMATTING) || files_exist(dir, "hints") || files_in_use(dir));
 }
 
 bool disk_may_format(const struct disk *d, const char *otherwise)
 {
-	const char *dir = d->server.directory;
+	const char *dir = d->server.directory, *data = d->server.data_directory;
+	const bool begun = !d->is_new && files_exist(dir, DISK_FORMATTING);
 	char one[256];
 
-	if (!d->is_new && files_exist(dir, DISK_FORMATTING) &&
-	    (!files_exist(dir, "identity") || files_have_identity(&d->server)))
+	if (data[0] && !slow_disk_is_mounted(dir, data))
+		return false;
+	if (data[0] && !(begun && (!files_exist(data, "identity") || files_have_data_identity(&d->server))) &&
+	    !slow_disk_is_empty(data))
+		return false;
+	if (begun && (!files_exist(dir, "identity") || files_have_identity(&d->server)))
 		return true;
 	return files_dir_is_empty(dir, one) ||
 	       setup_fail("%s is not empty (%s), and nothing is overwritten: %s", dir, ctl_shown(one),
 	                  otherwise);
 }
 
+static const char *place_of_data(const struct config *server)
+{
+	return server->data_directory[0] ? server->data_directory : server->directory;
+}
+
+/* An SSD is meant to be shared. */
 void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
 {
 	const struct setup *s = w->s;
-	const char *dir = d->server.directory;
+	const char *dir = d->server.directory, *data = place_of_data(&d->server);
 
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *other = s->config.here[i].kind == SERVER_CORE ? setup_server(s, i) : NULL;
 
 		/* The disk of a server that is down may hang. */
 		if (!other || other->id == d->server.id || !server_runs(status_find(w->status, other->id)) ||
-		    !files_share_device(dir, other->directory))
+		    !files_share_device(data, place_of_data(other)))
 			continue;
-		setup_say(s, "warning: %s is on the same file system as %s. Is the disk mounted?", dir,
-		          other->directory);
+		setup_say(s, "warning: %s is on the same file system as %s. Is the disk mounted?", data,
+		          place_of_data(other));
 		return;
 	}
 	if (files_share_device(dir, "/"))
@@ -149,7 +236,7 @@ bool disk_format(struct disk_work *w, bool rebuilds)
 	char file[CONFIG_PATH_MAX];
 
 	if (!disk_is_formatted(d)) {
-		setup_say(w->s, "formatting %s", dir);
+		setup_say(w->s, "formatting %s", disk_places(d));
 		setup_say_file_system(w->s, &d->server);
 		config_find_file(w->s->path, d->name, file);
 		if ((files_exist(dir, DISK_FORMATTING) && !files_erase_server(&d->server)) ||

@@ -1,5 +1,6 @@
-/* What disk add, replace and remove share. Each may be killed at any point, and is then repeated. A new disk
- * gets its line in [machine] first, so that leave knows it. Empty directories on it say how far it has come:
+/* What the disk commands share. Each may be killed at any point, and is then repeated. A new disk gets its line
+ * in [machine] first, so that leave knows it. Empty directories in the server's own directory say how far it
+ * has come, also for its data_directory:
  *
  *   .formatting   it was empty, and no server has run on it. The next attempt erases what is there
  *   .rebuilding   disk replace has formatted it, and has not yet seen the old disk's data arrive
@@ -26,10 +27,16 @@ struct disk_work {
 /* --- disk.c --- */
 /* Calls work() if this machine is a member of a cluster that answers, and no clone. */
 enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work *w));
-/* A core server of this machine, by its name, its id or its directory. False, silently, if there is none. */
+/* A core server of this machine, by its name, its id or one of its directories. False, silently, if
+ * there is none. */
 bool disk_find(const struct setup *s, const char *which, struct disk *out);
 /* NULL: the cluster does not list it. */
 const struct status_server *disk_entry(const struct cluster_status *status, const struct disk *d);
+bool disk_same_place(const char *a, const char *b); /* false if one is "" */
+const char *disk_places(const struct disk *d); /* "DIR", or "DIR with its data on SLOW"; until the next call */
+/* Writes the two directories of `d` into the file that configures it, in one step. */
+bool disk_write_places(struct setup *s, const struct disk *d);
+bool disk_has_no_move(const struct disk *d); /* of its index, unfinished */
 bool disk_is_formatted(const struct disk *d);
 bool disk_may_format(const struct disk *d, const char *otherwise); /* it has no data */
 void disk_warn_of_mount(const struct disk_work *w, const struct disk *d);
@@ -37,8 +44,11 @@ bool disk_format(struct disk_work *w, bool rebuilds);
 bool disk_start(struct disk_work *w); /* with its certificate; waits until the cluster hears it */
 
 /* --- disk_add.c --- */
-bool disk_choose(struct disk_work *w, const char *dir); /* sets w->disk, also to one that is added already */
-bool disk_is_in_use(const struct disk_work *w);         /* nothing is left to do for it */
+/* A plain path of a directory, apart from those of all servers but `own`, which may be 0. */
+bool disk_has_own_place(const struct setup *s, const char *dir, server_id_t own);
+/* Sets w->disk, also to one that is added already. Its slow disk is that of --data-on. */
+bool disk_choose(struct disk_work *w, const char *dir);
+bool disk_is_in_use(const struct disk_work *w); /* nothing is left to do for it */
 void disk_say_plan(const struct disk_work *w);
 bool disk_add(struct disk_work *w, bool rebuilds);
 bool disk_takes_replicas(struct disk_work *w); /* undoes any drain of its id */

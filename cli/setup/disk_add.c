@@ -13,17 +13,16 @@
 
 /* --- its name, id and port --- */
 
-static bool has_own_place(const struct setup *s, const char *dir)
+bool disk_has_own_place(const struct setup *s, const char *dir, server_id_t own)
 {
 	if (!setup_is_plain_path(dir))
-		return setup_fail("%s: name the disk's directory by a full path of up to 150 bytes, without "
-		                  "spaces, quotes, hidden directories or any of #;:%%",
-		                  ctl_shown(dir));
+		return setup_fail("%s: name the disk's directory by %s", ctl_shown(dir), SETUP_PLAIN_PATH);
 	for (unsigned i = 0; i < s->config.servers; i++) {
-		const struct config *server = setup_server(s, i);
+		const struct config *server = s->config.here[i].id == own ? NULL : setup_server(s, i);
 
-		for (unsigned k = 0; server && k < 2; k++) {
-			const char *place = k == 0 ? server->mount : server->directory;
+		for (unsigned k = 0; server && k < 3; k++) {
+			const char *const places[] = {server->mount, server->directory, server->data_directory};
+			const char *place = places[k];
 
 			if (place[0] && (files_within(dir, place) || files_within(place, dir)))
 				return setup_fail("%s overlaps with %s, which %s uses: a disk needs a place of "
@@ -74,9 +73,10 @@ static bool name_is_free(const struct setup *s, unsigned number, const char *nam
 	return !taken;
 }
 
-/* The configuration with the new line; NULL, with a message, if it would be refused. mem_free() it. */
+/* The configuration with the new line; NULL, with a message, if it would be refused. mem_free() it. `data` is
+ * its data_directory, or "". */
 static char *text_with(const struct setup *s, const char *name, server_id_t id, const char *dir,
-                       struct config *server)
+                       const char *data, struct config *server)
 {
 	char *before = files_read(s->path), *text = NULL, why[512];
 
@@ -84,6 +84,13 @@ static char *text_with(const struct setup *s, const char *name, server_id_t id, 
 		text = edit_add_core(before, server, name, id, dir);
 	else
 		snprintf(why, sizeof(why), "%.400s has changed meanwhile", s->path);
+	if (text && data[0]) {
+		char *section = mem_printf("server %s", name), *with_line = text;
+
+		text = edit_set(with_line, section, "data_directory", data);
+		mem_free(with_line);
+		mem_free(section);
+	}
 	if (!text || config_parse(server, text, name, s->path, why, sizeof(why)) < 0) {
 		(void)setup_fail("the disk cannot be added to the configuration: %s", why);
 		mem_free(text);
@@ -93,13 +100,16 @@ static char *text_with(const struct setup *s, const char *name, server_id_t id, 
 	return text;
 }
 
-static bool choose_new(struct disk_work *w, const char *dir)
+static bool choose_new(struct disk_work *w, const char *dir, const char *data)
 {
 	struct disk *d = &w->disk;
 	unsigned number = 0;
 	char *text;
 
-	if (!has_own_place(w->s, dir))
+	if (!disk_has_own_place(w->s, dir, 0))
+		return false;
+	if (data && (!slow_disk_has_level(w->status) || !disk_has_own_place(w->s, data, 0) ||
+	             !slow_disk_is_mounted(dir, data)))
 		return false;
 	do {
 		if (++number > NUMBERS)
@@ -107,24 +117,36 @@ static bool choose_new(struct disk_work *w, const char *dir)
 		snprintf(d->name, sizeof(d->name), "core%.0u", number > 1 ? number : 0);
 	} while (!name_is_free(w->s, number, d->name));
 	d->is_new = true;
-	text = text_with(w->s, d->name, choose_id(w), dir, &d->server);
+	text = text_with(w->s, d->name, choose_id(w), dir, data ? data : "", &d->server);
 	mem_free(text);
 	return text != NULL;
 }
 
 bool disk_choose(struct disk_work *w, const char *dir)
 {
+	const char *data = ctl_value(&w->s->ctl, &setup_data_on);
 	const struct disk *d = &w->disk;
 
-	if (!(dir[0] == '/' && disk_find(w->s, dir, &w->disk)) && !choose_new(w, dir))
+	if (!(dir[0] == '/' && disk_find(w->s, dir, &w->disk)) && !choose_new(w, dir, data))
+		return false;
+	if (data && (!disk_same_place(data, d->server.data_directory) || disk_same_place(data, dir)))
+		return setup_fail("%s is core server %" PRIu32 " already: each slow disk needs a directory of "
+		                  "its own on the SSD. distcloud disk move-index gives an SSD to a server that "
+		                  "exists",
+		                  disk_places(d), d->server.id);
+	if (!d->is_new && !disk_has_no_move(d))
 		return false;
 	if (!d->is_new && disk_is_formatted(d))
 		return true;
 	if (disk_entry(w->status, d))
 		return setup_fail("%s belongs to core server %" PRIu32 ", whose data is not there: mount its "
 		                  "disk. If that is lost, run distcloud disk replace %s",
-		                  d->server.directory, d->server.id, d->name);
-	return disk_may_format(d, "empty it, or name another directory");
+		                  files_have_identity(&d->server) && d->server.data_directory[0]
+		                          ? d->server.data_directory
+		                          : d->server.directory,
+		                  d->server.id, d->name);
+	return disk_may_format(d, "empty it, or name another directory") &&
+	       (!d->is_new || slow_disk_judge_ssd(w->s, w->status, &d->server, w->old.server.id));
 }
 
 bool disk_is_in_use(const struct disk_work *w)
@@ -144,10 +166,13 @@ void disk_say_plan(const struct disk_work *w)
 	setup_say(s, "%s %s core server %" PRIu32 " in %s, the service distcloud@%s:", server->directory,
 	          d->is_new ? "becomes" : "is", server->id,
 	          ctl_shown(config_site_name(server, server->own_site)), d->name);
+	if (server->data_directory[0])
+		setup_say(s, "  it keeps its journal and index there, and its data in %s",
+		          server->data_directory);
 	if (d->is_new)
 		setup_say(s, "  %s gets a line for it", s->path);
 	if (!disk_is_formatted(d))
-		setup_say(s, "  the directory is formatted");
+		setup_say(s, "  %s formatted", server->data_directory[0] ? "both are" : "the directory is");
 	setup_say(s, "  the server is started and gets replicas; all machines have to reach it at %s",
 	          server->advertise);
 	if (!disk_is_formatted(d))
@@ -187,12 +212,13 @@ static bool others_reach_it(struct disk_work *w)
 static bool add_line(struct disk_work *w)
 {
 	struct disk *d = &w->disk;
-	char *dir = mem_printf("%s", d->server.directory);
-	char *text = text_with(w->s, d->name, d->server.id, dir, &d->server);
+	char *dir = mem_printf("%s", d->server.directory), *data = mem_printf("%s", d->server.data_directory);
+	char *text = text_with(w->s, d->name, d->server.id, dir, data, &d->server);
 	const bool good = text && files_replace(w->s->path, text) && setup_load(w->s, w->s->path);
 
 	d->is_new = !good;
 	mem_free(text);
+	mem_free(data);
 	mem_free(dir);
 	return good;
 }
@@ -247,7 +273,7 @@ static enum ctl_exit add(struct disk_work *w)
 	if (!disk_choose(w, s->ctl.arguments[0]))
 		return CTL_FAILED;
 	if (disk_is_in_use(w)) {
-		setup_say(s, "nothing to do: %s is core server %" PRIu32 " already", d->server.directory,
+		setup_say(s, "nothing to do: %s is core server %" PRIu32 " already", disk_places(d),
 		          d->server.id);
 		return setup_end(s, CTL_OK, false, NULL);
 	}
@@ -259,7 +285,7 @@ static enum ctl_exit add(struct disk_work *w)
 	setup_say(s,
 	          "%s is in use as core server %" PRIu32 ". New files use it at once; distcloud rebalance "
 	          "status says when the others move",
-	          d->server.directory, d->server.id);
+	          disk_places(d), d->server.id);
 	install_say_without_systemd(s);
 	return setup_end(s, CTL_OK, true, NULL);
 }
@@ -270,10 +296,13 @@ static enum ctl_exit ctl_disk_add(struct ctl *c, const char *dir UNUSED)
 }
 
 static const char disk_add_help[] =
-	"usage: distcloud disk add [--yes] DIRECTORY\n\n"
+	"usage: distcloud disk add [--yes] [--data-on DIR] [--accept-less-safety] DIRECTORY\n\n"
 	"Makes a core server for the empty disk that is mounted on DIRECTORY: checks its port, adds it to\n"
 	"the configuration, formats it, issues its certificate and starts it. A directory that has data\n"
-	"is refused.\n"
+	"is refused.\n\n"
+	"With --data-on, DIRECTORY is on an SSD and keeps the journal and index, and only the data lies on\n"
+	"the slow disk that is mounted on DIR. Plan 2 % of that on the SSD. If two replicas of a block could\n"
+	"share the SSD, the command needs --accept-less-safety.\n\n"
 	ASKS_HELP;
 
 const struct command command_disk_add = {
@@ -283,7 +312,7 @@ const struct command command_disk_add = {
 	.help = disk_add_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_yes),
+	.options = OPTIONS(&option_yes, &setup_data_on, &option_less_safety),
 	.flags = COMMAND_LOCAL,
 	.run = ctl_disk_add,
 };

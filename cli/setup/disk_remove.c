@@ -14,7 +14,7 @@ static enum ctl_exit take_out(struct disk_work *w)
 		return CTL_FAILED;
 	}
 	setup_say(s, "core server %" PRIu32 " on %s, the service distcloud@%s, is removed:", old->server.id,
-	          old->server.directory, old->name);
+	          disk_places(old), old->name);
 	setup_say(s, "  its replicas move to other core servers");
 	setup_say(s, "  then it is stopped, and taken out of the cluster and of %s", s->path);
 	if (!ctl_confirm(&s->ctl))

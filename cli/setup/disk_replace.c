@@ -1,5 +1,8 @@
 /* distcloud disk replace. A disk in the old one's place keeps the server's id, and its data is rebuilt.
- * One in another place is added, and the old one drained, so that no replica is given up before its time. */
+ * One in another place is added, and the old one drained, so that no replica is given up before its time.
+ *
+ * A server with a slow disk behind an SSD is replaced in its place if one of the two stays. What is on that one
+ * is of no use without the other, and is erased. */
 #include "cli/setup/disk.h"
 
 #include "common/base/clock.h"
@@ -10,6 +13,19 @@
 #define REPEAT "disk replace has not finished: repeat it, and it goes on"
 #define STOPS_WITHIN_S 60u
 #define UNWELL_STOPS_WITHIN_S 2u
+
+struct replacement { /* of a disk in its place */
+	struct disk old, disk; /* they differ if one of two directories changes */
+	bool earlier;          /* an earlier run has formatted it */
+	bool given_up;         /* the cluster has rebuilt its data elsewhere */
+};
+
+struct replacements {
+	struct replacement *at;
+	unsigned n;
+};
+
+#define FOR_EACH_REPLACEMENT(r, all) for (struct replacement *r = (all)->at; r < (all)->at + (all)->n; r++)
 
 /* --- what the old disk may be needed for --- */
 
@@ -79,34 +95,71 @@ static void settle_rebuilding(struct disk_work *w)
 	json_decref(ids);
 }
 
-/* A replica's other copies lie in other sites, unless there is only one. */
+static bool share_machine(const struct status_server *a, const struct status_server *b)
+{
+	return strcmp(a->site, b->site) == 0 && strcmp(a->machine, b->machine) == 0;
+}
+
+static bool is_replaced(const struct replacements *all, server_id_t id)
+{
+	FOR_EACH_REPLACEMENT(r, all)
+		if (r->disk.server.id == id)
+			return true;
+	return false;
+}
+
+/* A replica's other copies lie in other sites, unless there is only one. With `apart`, they are not on this
+ * machine either. */
 static const struct status_server *
-other_core(const struct cluster_status *status, const struct status_server *own,
+other_core(const struct cluster_status *status, const struct status_server *own, bool apart,
            bool (*fails)(const struct cluster_status *status, const struct status_server *server))
 {
 	const bool one_site = status->sites <= 1;
 
 	FOR_EACH_IN(server, &status->servers)
 		if (server != own && server_has_data(server) && fails(status, server) &&
-		    (one_site || strcmp(server->site, own->site) != 0))
+		    (one_site || strcmp(server->site, own->site) != 0) &&
+		    !(apart && share_machine(server, own)))
 			return server;
 	return NULL;
 }
 
+/* A server whose disk is gone may still be heard. With `apart`, the failed ones beside it go with it. NULL, or
+ * why it is still needed; mem_free() it. */
+static char *why_still_needed(const struct cluster_status *status, const struct status_server *own,
+                              const struct replacements *all, bool apart)
+{
+	struct server_list stopped = {0};
+	char *why;
+
+	FOR_EACH_IN(server, &status->servers)
+		if (server == own || (apart && server_has_data(server) && share_machine(server, own) &&
+		                      (is_replaced(all, server->id) || is_unwell(status, server))))
+			LIST_ADD(&stopped, server);
+	if (ctl_may_stop_all(status, &stopped, &why)) {
+		mem_free(why);
+		why = NULL;
+	}
+	mem_free(stopped.at);
+	return why;
+}
+
 /* The cluster refuses the old disk once the new one has run, and an unmounted disk looks like a new one.
  * NULL, or why the old one may have the last copy of something; mem_free() it. */
-static char *find_risk(struct disk_work *w)
+static char *find_risk(struct disk_work *w, const struct replacements *all)
 {
 	const struct status_server *own = disk_entry(w->status, &w->disk), *down, *rebuilding;
 	const struct status_problem *few = too_few_copies(w->status);
 	const char *site;
-	char *why;
+	bool apart;
 
 	if (!own || own->state == SERVER_DRAINED)
 		return NULL;
 	site = own->site;
-	down = other_core(w->status, own, is_unwell);
-	rebuilding = other_core(w->status, own, is_rebuilding);
+	/* An SSD takes several servers of its machine along. */
+	apart = w->disk.server.data_directory[0] && slow_disk_replicas_lie_apart(w->s, w->status, site);
+	down = other_core(w->status, own, apart, is_unwell);
+	rebuilding = other_core(w->status, own, apart, is_rebuilding);
 	if (w->status->copies == 1)
 		return mem_printf("files have only one copy");
 	if (status_site(w->status, site)->files_alone > 0)
@@ -121,20 +174,20 @@ static char *find_risk(struct disk_work *w)
 		return mem_printf("%s", few->text);
 	if (is_only_site_of_project(w, site))
 		return mem_printf("a project stores its data in %s alone", site);
-	if (!server_runs(own))
-		return NULL;
-	if (!ctl_may_stop(w->status, own, &why))
-		return why;
-	mem_free(why);
-	return NULL;
+	return server_runs(own) ? why_still_needed(w->status, own, all, apart) : NULL;
 }
 
 /* A takeover is the smaller loss, so that is what this advises. */
-static bool has_no_last_commits(struct disk_work *w)
+static bool has_no_last_commits(struct disk_work *w, const struct replacements *all)
 {
-	struct server_list own = status_only(w->status, w->disk.server.id);
-	const uint64_t n = ctl_logs_only_on(w->status, &own, false);
+	struct server_list own = {0};
+	uint64_t n;
 
+	FOR_EACH_IN(server, &w->status->servers)
+		FOR_EACH_REPLACEMENT(r, all)
+			if (!r->earlier && r->disk.server.id == server->id)
+				LIST_ADD(&own, server);
+	n = own.n > 0 ? ctl_logs_only_on(w->status, &own, false) : 0;
 	mem_free(own.at);
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
@@ -147,7 +200,7 @@ static bool has_no_last_commits(struct disk_work *w)
 	return true;
 }
 
-static bool may_give_up_old(struct disk_work *w)
+static bool may_give_up_old(struct disk_work *w, const struct replacements *all)
 {
 	bool rebuilding = false;
 	char *risk;
@@ -156,7 +209,7 @@ static bool may_give_up_old(struct disk_work *w)
 		rebuilding |= s->rebuilding;
 	if (rebuilding)
 		settle_rebuilding(w);
-	risk = find_risk(w);
+	risk = find_risk(w, all);
 	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: the old disk may have the last copy of some data: %s", risk);
 	else if (risk)
@@ -183,16 +236,16 @@ static bool end_old(const struct disk_work *w)
 /* --- in the same place --- */
 
 /* The first problem with data that the rebuild does not end, or else one that it does; NULL: none. */
-static const struct status_problem *data_problem(const struct cluster_status *status, server_id_t id,
-                                                 bool *foreign)
+static const struct status_problem *data_problem(const struct cluster_status *status,
+                                                 const struct replacements *all, bool *foreign)
 {
 	const struct status_problem *own = NULL, *stall = setup_stall(status);
 
 	FOR_EACH_IN(p, &status->problems) {
 		if (p->about != ABOUT_DATA)
 			continue;
-		*foreign = (p->server != 0 && p->server != id) || p->code == PROBLEM_PAGES_LOST ||
-		           p->code == PROBLEM_HOME_LOST;
+		*foreign = (p->server != 0 && !is_replaced(all, (server_id_t)p->server)) ||
+		           p->code == PROBLEM_PAGES_LOST || p->code == PROBLEM_HOME_LOST;
 		if (*foreign)
 			return p;
 		own = own ? own : p;
@@ -202,7 +255,7 @@ static const struct status_problem *data_problem(const struct cluster_status *st
 }
 
 /* For as long as it takes, unless another problem hides its end. */
-static enum ctl_exit watch_rebuild(struct disk_work *w)
+static enum ctl_exit watch_rebuild(struct disk_work *w, const struct replacements *all)
 {
 	struct setup *s = w->s;
 	struct setup_progress progress = {0};
@@ -212,7 +265,7 @@ static enum ctl_exit watch_rebuild(struct disk_work *w)
 	bool foreign;
 
 	while ((status = ctl_get_status(&s->ctl)) &&
-	       (problem = data_problem(status, w->disk.server.id, &foreign))) {
+	       (problem = data_problem(status, all, &foreign))) {
 		alone_until = foreign ? alone_until : clock_boottime();
 		if (clock_boottime() > alone_until + s->ctl.timeout) {
 			(void)setup_fail(
@@ -230,75 +283,184 @@ static enum ctl_exit watch_rebuild(struct disk_work *w)
 	return status ? CTL_OK : CTL_FAILED;
 }
 
-static bool plan_in_place(struct disk_work *w)
+static bool is_begun(const struct disk *d)
 {
-	const struct disk *d = &w->disk;
 	const char *dir = d->server.directory;
-	const bool begun = disk_is_formatted(d) &&
-	                   (files_exist(dir, DISK_REBUILDING) || files_exist(dir, DISK_FORMATTING));
 
-	if (!begun && disk_is_formatted(d))
+	return disk_is_formatted(d) && (files_exist(dir, DISK_REBUILDING) || files_exist(dir, DISK_FORMATTING));
+}
+
+static bool changes_place(const struct replacement *r)
+{
+	return strcmp(r->old.server.directory, r->disk.server.directory) != 0 ||
+	       strcmp(r->old.server.data_directory, r->disk.server.data_directory) != 0;
+}
+
+/* Each of the two is empty, or has what is left of this server. */
+static bool may_format_both(const struct disk *d)
+{
+	const char *dir = d->server.directory, *data = d->server.data_directory;
+	char one[256];
+
+	if (files_exist(dir, DISK_FORMATTING))
+		return disk_may_format(d, "mount an empty disk there");
+	return slow_disk_is_mounted(dir, data) &&
+	       (files_have_data_identity(&d->server) || slow_disk_is_empty(data)) &&
+	       (files_have_identity(&d->server) || files_dir_is_empty(dir, one) ||
+	        setup_fail("%s is not empty (%s), and nothing is overwritten: mount an empty SSD there", dir,
+	                   ctl_shown(one)));
+}
+
+static bool may_replace(struct disk_work *w, const struct replacement *r)
+{
+	const struct disk *d = &r->disk;
+
+	if (!disk_has_no_move(&r->old))
+		return false;
+	if (r->earlier)
+		return true;
+	if (disk_is_formatted(&r->old) && r->old.server.data_directory[0])
+		return setup_fail(
+			"%s has the index of core server %" PRIu32 " and %s its data, and nothing is "
+			"overwritten. Run distcloud disk replace %s DIRECTORY --data-on DIRECTORY with "
+			"two other places. Or stop distcloud@%s, mount the new disk in the place of "
+			"the bad one, and repeat the command",
+			r->old.server.directory, d->server.id, r->old.server.data_directory, d->name, d->name);
+	if (disk_is_formatted(&r->old))
 		return setup_fail(
 			"%s has the data of core server %" PRIu32 ", and nothing is overwritten. Mount "
 			"the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
 			"distcloud@%s, mount the new disk in this place, and repeat the command",
-			dir, d->server.id, d->name, d->name);
-	if (!begun && (!disk_may_format(d, "mount an empty disk there") || !has_no_last_commits(w) ||
-	               !may_give_up_old(w)))
-		return false;
-	setup_say(w->s, "%s %s the disk of core server %" PRIu32 ", the service distcloud@%s:", dir,
-	          begun ? "was formatted by an earlier run, and replaces" : "replaces", d->server.id, d->name);
-	if (!begun)
-		setup_say(w->s, "  the server is stopped, and the directory formatted");
+			r->old.server.directory, d->server.id, d->name, d->name);
+	if (!d->server.data_directory[0])
+		return disk_may_format(d, "mount an empty disk there");
+	return may_format_both(d) && (!changes_place(r) || slow_disk_judge_ssd(w->s, w->status, &d->server, 0));
+}
+
+static void say_replacement(const struct disk_work *w, const struct replacement *r)
+{
+	const struct config *server = &r->disk.server;
+	const bool split = server->data_directory[0] != '\0';
+
+	setup_say(w->s,
+	          "%s %s the disk of core server %" PRIu32 ", the service distcloud@%s:", disk_places(&r->disk),
+	          r->earlier ? "was formatted by an earlier run, and replaces" : "replaces", server->id,
+	          r->disk.name);
+	if (!r->earlier && split && files_have_data_identity(server))
+		setup_say(w->s, "  its old data in %s is erased, since that is of no use without its index",
+		          server->data_directory);
+	if (!r->earlier && split && files_have_identity(server))
+		setup_say(w->s, "  its old index in %s is erased, since that is of no use without its data",
+		          server->directory);
+	if (changes_place(r))
+		setup_say(w->s, "  its configuration gets these directories");
+	if (!r->earlier)
+		setup_say(w->s, "  the server is stopped, and %s formatted",
+		          split ? "both directories are" : "the directory");
 	setup_say(w->s, "  the server is started, and its data is rebuilt from the other replicas");
 	setup_say(w->s, "  the old disk is refused from then on");
-	if (!begun)
-		disk_warn_of_mount(w, d);
+	if (!r->earlier)
+		disk_warn_of_mount(w, &r->disk);
+}
+
+static void work_on(struct disk_work *w, const struct replacement *r)
+{
+	w->old = r->old;
+	w->disk = r->disk;
+}
+
+static bool plan_in_place(struct disk_work *w, const struct replacements *all)
+{
+	FOR_EACH_REPLACEMENT(r, all)
+		if (!may_replace(w, r))
+			return false;
+	if (!has_no_last_commits(w, all))
+		return false;
+	FOR_EACH_REPLACEMENT(r, all) {
+		work_on(w, r);
+		if (!r->earlier && !may_give_up_old(w, all))
+			return false;
+	}
+	FOR_EACH_REPLACEMENT(r, all)
+		say_replacement(w, r);
+	if (all->at->disk.server.data_directory[0] && !changes_place(all->at))
+		slow_disk_warn_of_ssd(w->s, w->status, &all->at->disk.server);
 	return true;
 }
 
-static bool was_given_up(const struct disk_work *w)
+static bool was_given_up(const struct disk_work *w, const struct disk *d)
 {
 	FOR_EACH_IN(p, &w->status->checks)
 		if ((p->code == PROBLEM_REBUILD_RUNNING || p->code == PROBLEM_REBUILT) &&
-		    p->server == w->disk.server.id)
+		    p->server == d->server.id)
 			return true;
 	return false;
 }
 
-static enum ctl_exit in_place(struct disk_work *w)
+static bool end_all(struct disk_work *w, const struct replacements *all)
 {
-	const struct disk *d = &w->disk;
-	struct setup *s = w->s;
-	const bool earlier = disk_is_formatted(d), given_up = was_given_up(w);
-	enum ctl_exit code = CTL_FAILED;
+	FOR_EACH_REPLACEMENT(r, all) {
+		const struct disk *d = &r->disk;
 
-	if (!plan_in_place(w))
+		work_on(w, r);
+		if (!r->earlier && !end_old(w))
+			return setup_fail(
+				"nothing is formatted, since core server %" PRIu32 " hangs on its old "
+				"disk and cannot be ended. Mount the new disk on another directory, and "
+				"run distcloud disk replace %s DIRECTORY%s. Or reboot this machine, and "
+				"repeat the command",
+				d->server.id, d->name,
+				d->server.data_directory[0] ? " --data-on DIRECTORY" : "");
+	}
+	return true;
+}
+
+static bool start_anew(struct disk_work *w, const struct replacement *r)
+{
+	const struct disk *d = &r->disk;
+
+	work_on(w, r);
+	if (changes_place(r) && !disk_write_places(w->s, d))
+		return false;
+	if (!r->earlier && d->server.data_directory[0] && !files_erase_server(&d->server))
+		return false;
+	return disk_format(w, true) && disk_start(w) && (!r->given_up || disk_takes_replicas(w));
+}
+
+static enum ctl_exit in_place(struct disk_work *w, const struct replacements *all)
+{
+	struct setup *s = w->s;
+	enum ctl_exit code = CTL_FAILED;
+	bool started = true;
+
+	FOR_EACH_REPLACEMENT(r, all) {
+		r->earlier = !changes_place(r) && is_begun(&r->disk);
+		r->given_up = was_given_up(w, &r->disk);
+	}
+	if (!plan_in_place(w, all))
 		return CTL_FAILED;
 	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
-	if (!earlier && !end_old(w)) {
-		(void)setup_fail("nothing is formatted, since core server %" PRIu32 " hangs on its old disk "
-		                 "and cannot be ended. Mount the new disk on another directory, and run "
-		                 "distcloud disk replace %s DIRECTORY. Or reboot this machine, and repeat "
-		                 "the command", d->server.id, d->name);
+	if (!end_all(w, all))
 		return CTL_FAILED;
-	}
-	if (disk_format(w, true) && disk_start(w) && (!given_up || disk_takes_replicas(w))) {
+	FOR_EACH_REPLACEMENT(r, all)
+		started = started && start_anew(w, r);
+	if (started) {
 		setup_unlock(s);
-		code = watch_rebuild(w);
+		code = watch_rebuild(w, all);
 	}
 	if (code == CTL_FAILED) {
 		(void)setup_fail(REPEAT);
 		return code;
 	}
-	if (code == CTL_OK) {
-		setup_say(s, "the disk of core server %" PRIu32 " %s, and %s%s", d->server.id,
-		          earlier ? "was replaced by an earlier run" : "is replaced",
-		          given_up ? "gets its share back from the other disks; see distcloud rebalance status"
-		                   : "has its data again",
-		          earlier ? ". Nothing was formatted now" : "");
-		files_remove(d->server.directory, DISK_REBUILDING);
+	for (const struct replacement *r = all->at; code == CTL_OK && r < all->at + all->n; r++) {
+		setup_say(s, "the disk of core server %" PRIu32 " %s, and %s%s", r->disk.server.id,
+		          r->earlier ? "was replaced by an earlier run" : "is replaced",
+		          r->given_up
+		                  ? "gets its share back from the other disks; see distcloud rebalance status"
+		                  : "has its data again",
+		          r->earlier ? ". Nothing was formatted now" : "");
+		files_remove(r->disk.server.directory, DISK_REBUILDING);
 	}
 	return setup_end(s, code, true, NULL);
 }
@@ -338,13 +500,17 @@ bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
 
 void disk_say_retired(const struct disk_work *w, const char *how, bool hangs)
 {
-	const char *dir = w->old.server.directory;
+	const struct config *old = &w->old.server;
+	const char *dir = old->data_directory[0] ? old->data_directory : old->directory;
 
 	if (hangs)
 		setup_say(w->s, "the disk is %s, but the old server hangs on %s: that can be unmounted once "
 		          "it answers, or after a reboot. Its old data is not erased", how, dir);
 	else
 		setup_say(w->s, "the disk is %s: %s can be unmounted. Its old data is not erased", how, dir);
+	if (old->data_directory[0])
+		setup_say(w->s, "its journal and index are still in %s, and take space there: delete that "
+		          "directory once the old data is no longer needed", old->directory);
 }
 
 static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
@@ -357,6 +523,8 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 		return CTL_FAILED;
 	if (!disk_is_in_use(w))
 		disk_say_plan(w);
+	if (old->server.data_directory[0] && !w->disk.server.data_directory[0])
+		setup_say(s, "note: without --data-on, the new server keeps its index and its data in %s", dir);
 	setup_say(s,
 	          "core server %" PRIu32 " on %s makes way for core server %" PRIu32 " on %s:", old->server.id,
 	          old->server.directory, w->disk.server.id, w->disk.server.directory);
@@ -386,21 +554,86 @@ bool disk_find_old(struct disk_work *w, const char *which, const char *or_else)
 	                 "core server's name, id or directory. Here are:",
 	                 ctl_shown(which), or_else);
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
-		if (here->kind == SERVER_CORE)
-			fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, here->path);
+		if (here->kind == SERVER_CORE && disk_find(w->s, here->name, &w->old))
+			fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, disk_places(&w->old));
 	return false;
+}
+
+/* --- which of the two --- */
+
+/* Lists the servers that have their index below the mount point of an SSD, but for those that lack nothing.
+ * False if no server has its index there. */
+static bool find_behind_ssd(const struct setup *s, const char *ssd, struct replacements *all)
+{
+	bool any = false;
+
+	for (unsigned i = 0; ssd[0] == '/' && i < s->config.servers; i++) {
+		struct replacement *r = &all->at[all->n];
+		const struct disk *d = &r->old;
+
+		if (!disk_find(s, s->config.here[i].name, &r->old) || !d->server.data_directory[0] ||
+		    !files_within(d->server.directory, ssd))
+			continue;
+		any = true;
+		r->disk = r->old;
+		all->n += !disk_is_formatted(d) || is_begun(d) || files_move_is_unfinished(&d->server);
+	}
+	return any;
+}
+
+static bool is_place_of(const struct disk *d, const char *dir)
+{
+	return dir && dir[0] == '/' &&
+	       (disk_same_place(dir, d->server.directory) || disk_same_place(dir, d->server.data_directory));
+}
+
+/* `dir` NULL: its directory stays. */
+static bool choose_places(struct disk_work *w, struct disk *d, const char *dir, const char *data)
+{
+	struct config *server = &d->server;
+
+	if (!slow_disk_has_level(w->status) || (dir && !disk_has_own_place(w->s, dir, server->id)) ||
+	    !disk_has_own_place(w->s, data, server->id))
+		return false;
+	if (dir && !disk_same_place(dir, server->directory))
+		snprintf(server->directory, sizeof(server->directory), "%s", dir);
+	if (!disk_same_place(data, server->data_directory))
+		snprintf(server->data_directory, sizeof(server->data_directory), "%s", data);
+	return true;
+}
+
+static enum ctl_exit replace_one(struct disk_work *w, struct replacements *all)
+{
+	const char *which = w->s->ctl.arguments[0], *dir = w->s->ctl.arguments[1];
+	const char *data = ctl_value(&w->s->ctl, &setup_data_on);
+	struct replacement *r = all->at;
+
+	if (!disk_find_old(w, which, dir ? ", or it is replaced already" : ""))
+		return CTL_FAILED;
+	if (dir && !is_place_of(&w->old, dir) && !is_place_of(&w->old, data))
+		return in_other_place(w, dir);
+	r->old = r->disk = w->old;
+	all->n = 1;
+	return !data || choose_places(w, &r->disk, dir, data) ? in_place(w, all) : CTL_FAILED;
 }
 
 static enum ctl_exit replace(struct disk_work *w)
 {
-	const char *which = w->s->ctl.arguments[0], *dir = w->s->ctl.arguments[1];
+	const struct ctl *c = &w->s->ctl;
+	struct replacements all = {.at = mem_new(w->s->config.servers * sizeof(*all.at))};
+	enum ctl_exit code = CTL_FAILED;
 
-	if (!disk_find_old(w, which, dir ? ", or it is replaced already" : ""))
-		return CTL_FAILED;
-	if (dir && !(dir[0] == '/' && disk_find(w->s, dir, &w->disk) && w->disk.server.id == w->old.server.id))
-		return in_other_place(w, dir);
-	w->disk = w->old;
-	return in_place(w);
+	if (c->arguments[1] || ctl_has(c, &setup_data_on) || disk_find(w->s, c->arguments[0], &w->old) ||
+	    !find_behind_ssd(w->s, c->arguments[0], &all))
+		code = replace_one(w, &all);
+	else if (all.n > 0)
+		code = in_place(w, &all);
+	else
+		(void)setup_fail("all servers behind %s have their index and their data, and nothing is "
+		                 "overwritten. For a new SSD, see how-to/replace-a-disk.md",
+		                 ctl_shown(c->arguments[0]));
+	mem_free(all.at);
+	return code;
 }
 
 static enum ctl_exit ctl_disk_replace(struct ctl *c, const char *which UNUSED)
@@ -409,13 +642,17 @@ static enum ctl_exit ctl_disk_replace(struct ctl *c, const char *which UNUSED)
 }
 
 static const char disk_replace_help[] =
-	"usage: distcloud disk replace [--yes] [--accept-loss] DISK\n"
-	"       distcloud disk replace [--yes] [--accept-less-safety] DISK DIRECTORY\n\n"
+	"usage: distcloud disk replace [--yes] [--accept-loss] [--data-on DIR] DISK\n"
+	"       distcloud disk replace [--yes] [--accept-less-safety] [--data-on DIR] DISK DIRECTORY\n\n"
 	"DISK is a core server of this machine: its name, such as core2, its id or its directory. In the\n"
 	"first form an empty disk is mounted in its place, and is rebuilt from the other replicas. That\n"
 	"needs --accept-loss if the old disk may have the last copy of some data. In the second form the\n"
 	"new disk is added in DIRECTORY, and the old one is drained and removed. A directory that has\n"
-	"data is refused.\n"
+	"data is refused.\n\n"
+	"For a slow disk behind an SSD, the first form serves whichever of the two was lost, and erases what\n"
+	"the server has on the other. DISK may be the SSD's mount point, for all its servers. --data-on names\n"
+	"a new place for the data, as in disk add. If one of the two places stays, the server is rebuilt as\n"
+	"in the first form.\n\n"
 	ASKS_HELP;
 
 const struct command command_disk_replace = {
@@ -425,7 +662,7 @@ const struct command command_disk_replace = {
 	.help = disk_replace_help,
 	.arguments_min = 1,
 	.arguments_max = 2,
-	.options = OPTIONS(&option_yes, &option_accept_loss, &option_less_safety),
+	.options = OPTIONS(&option_yes, &option_accept_loss, &option_less_safety, &setup_data_on),
 	.flags = COMMAND_LOCAL,
 	.run = ctl_disk_replace,
 };

@@ -78,7 +78,9 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 		return false;
 	for (unsigned i = 0; i < o->disks; i++)
 		if (!has_no_file(s, "core", i + 1) ||
-		    !is_empty(o->data[i], ", or name another one with --data"))
+		    !is_empty(o->data[i], ", or name another one with --data") ||
+		    (o->data_on[i] && (!slow_disk_is_mounted(o->data[i], o->data_on[i]) ||
+		                       !slow_disk_is_empty(o->data_on[i]))))
 			return false;
 	if (o->mount && !files_exist("/dev/fuse", NULL))
 		return setup_fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
@@ -110,7 +112,12 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 
 	setup_say(s, "this machine, %s, %s site %s, and gets:", c->address,
 	          p->new_site ? "becomes the new" : "joins", ctl_shown(config_site_name(c, c->own_site)));
-	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
+	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {
+		if (here->kind == SERVER_CORE && p->data_on[here->number - 1]) {
+			setup_say(s, "  core server %" PRIu32 ", with data in %s, and journal and index in %s",
+			          here->id, p->data_on[here->number - 1], here->path);
+			continue;
+		}
 		setup_say(s, "  %s server %" PRIu32 ", %s %s", config_kind_name(here->kind), here->id,
 		          here->kind == SERVER_HINT   ? "with the catalog in"
 		          : here->kind == SERVER_CORE ? "with data in"
@@ -120,6 +127,7 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 		          here->path[0]               ? here->path
 		          : here->kind == SERVER_HINT ? SETUP_STATE_DIR "/hint"
 		                                      : SETUP_STATE_DIR "/access");
+	}
 	if (p->page)
 		setup_say(s, "  the page, at http://%s/; all in %s can read the names of files there", c->http,
 		          p->page);
@@ -130,6 +138,14 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 	if (p->libvirt)
 		setup_say(s, "  a mount that libvirt treats as shared storage; see how-to/libvirt.md");
 	setup_say(s, "  certificates, and the configuration %s", s->path);
+}
+
+bool install_has_slow_disks(const struct setup *s)
+{
+	for (unsigned i = 0; i < s->options->disks; i++)
+		if (s->options->data_on[i])
+			return true;
+	return false;
 }
 
 /* --- directories --- */

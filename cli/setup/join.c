@@ -187,6 +187,17 @@ static int add_site(struct setup *s, const struct plan *p, bool last)
 	return rc;
 }
 
+static bool disks_suit_cluster(struct setup *s)
+{
+	struct cluster_status *status = ctl_get_status(&s->ctl);
+	const bool good = status && (!install_has_slow_disks(s) ||
+	                             (slow_disk_has_level(status) && slow_disk_judge_ssd(s, status, NULL, 0)));
+
+	s->level = status ? status->level : s->level;
+	status_free(status);
+	return good;
+}
+
 static bool enter(struct setup *s, struct joining *j)
 {
 	int rc;
@@ -198,7 +209,7 @@ static bool enter(struct setup *s, struct joining *j)
 	install_say_plan(s, &j->plan);
 	if (ctl_member_of(&s->ctl))
 		return install_format(s, NULL);
-	if (!network_is_good(s))
+	if (!network_is_good(s) || (s->options->disks > 0 && !disks_suit_cluster(s)))
 		return false;
 	for (unsigned i = 1; (rc = add_site(s, &j->plan, i == SITE_ATTEMPTS)) == -EREMOTEIO; i++) {
 		if (i == SITE_ATTEMPTS || !make_plan(s, j))

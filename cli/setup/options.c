@@ -10,6 +10,7 @@ const struct command_option setup_site = {.name = "site", .has_value = true};
 const struct command_option setup_address = {.name = "address", .has_value = true};
 const struct command_option setup_advertise = {.name = "advertise", .has_value = true};
 const struct command_option setup_data = {.name = "data", .has_value = true};
+const struct command_option setup_data_on = {.name = "data-on", .has_value = true};
 const struct command_option setup_mount = {.name = "mount", .has_value = true};
 const struct command_option setup_no_mount = {.name = "no-mount"};
 const struct command_option setup_page = {.name = "page", .has_value = true};
@@ -38,21 +39,25 @@ static bool is_within(const char *inner, const char *outer)
 
 static const char *check_paths(const struct setup_options *o)
 {
-	const char *path[SETUP_DISKS_MAX + 3] = {SETUP_STATE_DIR "/hint", SETUP_STATE_DIR "/access"};
+	const char *path[2 * SETUP_DISKS_MAX + 3] = {SETUP_STATE_DIR "/hint", SETUP_STATE_DIR "/access"};
 	unsigned n = 2;
 
-	for (unsigned i = 0; i < o->disks; i++)
+	for (unsigned i = 0; i < o->disks; i++) {
 		path[n++] = o->data[i];
+		if (o->data_on[i] && !setup_is_plain_path(o->data_on[i]))
+			return "--data-on takes " SETUP_PLAIN_PATH;
+		if (o->data_on[i])
+			path[n++] = o->data_on[i];
+	}
 	if (o->mount)
 		path[n++] = o->mount;
 	for (unsigned i = 0; i < n; i++) {
 		if (!setup_is_plain_path(path[i]))
-			return "--data and --mount take a full path of up to 150 bytes, without spaces, "
-			       "quotes, hidden directories or any of #;:%";
+			return "--data and --mount take " SETUP_PLAIN_PATH;
 		for (unsigned k = 0; k < i; k++)
 			if (is_within(path[i], path[k]) || is_within(path[k], path[i]))
-				return "each --data and --mount needs a place of its own, none inside "
-				       "another; hint and access in " SETUP_STATE_DIR " are taken";
+				return "each --data, --data-on and --mount needs a place of its own, none "
+				       "inside another; hint and access in " SETUP_STATE_DIR " are taken";
 	}
 	return NULL;
 }
@@ -116,6 +121,22 @@ const char *setup_finish_options(struct setup_options *o, bool joins)
 	return check_paths(o);
 }
 
+/* Each --data-on belongs to the --data before it. */
+static bool pair_disks(const struct ctl *c, struct setup_options *o)
+{
+	unsigned disks = 0;
+
+	for (const struct given_option *given = c->options; given && given->name; given++) {
+		disks += strcmp(given->name, setup_data.name) == 0;
+		if (strcmp(given->name, setup_data_on.name) != 0 || disks > SETUP_DISKS_MAX)
+			continue;
+		if (disks == 0 || o->data_on[disks - 1])
+			return false;
+		o->data_on[disks - 1] = given->value;
+	}
+	return true;
+}
+
 const char *setup_read_options(const struct ctl *c, bool joins, struct setup_options *o)
 {
 	*o = (struct setup_options){
@@ -134,5 +155,8 @@ const char *setup_read_options(const struct ctl *c, bool joins, struct setup_opt
 		.data_given = ctl_has(c, &setup_data),
 	};
 	o->disks = ctl_values(c, &setup_data, o->data, SETUP_DISKS_MAX);
+	if (!pair_disks(c, o))
+		return "each --data-on follows the --data that keeps its journal and index, as in --data "
+		       "/srv/ssd/core --data-on /srv/hdd1 --data /srv/ssd/core2 --data-on /srv/hdd2";
 	return setup_finish_options(o, joins);
 }

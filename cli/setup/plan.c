@@ -231,6 +231,7 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 		add_server(p, SERVER_ACCESS, 1, ACCESS_DIGIT, o->mount ? o->mount : "");
 	if (o->page)
 		plan_page(c, o, h);
+	memcpy(p->data_on, o->data_on, sizeof(p->data_on));
 	p->page = o->page;
 	p->nfs = o->nfs;
 	return true;
@@ -296,6 +297,10 @@ char *plan_text(const struct plan *p)
 		append(&text, "advertise = %s\n", c->machine_advertise);
 	for (const struct config_here *s = c->here; s < c->here + c->servers; s++)
 		append(&text, "%s = %" PRIu32 "%s%s\n", s->name, s->id, s->path[0] ? " " : "", s->path);
+	for (const struct config_here *s = c->here; s < c->here + c->servers; s++)
+		if (s->kind == SERVER_CORE && p->data_on[s->number - 1])
+			append(&text, "\n[server %s]\ndata_directory = %s\n", s->name,
+			       p->data_on[s->number - 1]);
 	if (p->page)
 		append(&text, "\n[server hint]\nhttp = %s\nhttp_clients = %s\nhttp_names = %s\n", c->http,
 		       p->page, c->http_names);

@@ -15,6 +15,7 @@ struct plan {
 	bool name_taken;      /* given: another machine is called like this one */
 	server_id_t silent[CONFIG_HINTS_MAX]; /* given: hint servers that the leader does not hear, or 0 */
 	const char *page, *nfs, *nbd; /* as in the options */
+	const char *data_on[SETUP_DISKS_MAX]; /* likewise */
 	bool libvirt;
 	bool new_site;        /* config.own_site is not in the cluster yet */
 };

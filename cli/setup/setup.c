@@ -4,6 +4,8 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/disk/file_system.h"
+#include "common/topology/capacity.h"
+#include "common/wire/level.h"
 
 #include <fcntl.h>
 #include <libgen.h>
@@ -64,6 +66,7 @@ struct setup *setup_open(const struct ctl *c)
 	s->ctl = *c;
 	s->ctl.config = &s->config;
 	s->lock = -1;
+	s->level = WIRE_LEVEL;
 	umask(022);
 	log_init("distcloud", LOG_ERROR);
 	if ((geteuid() == 0 || setup_fail("this command needs root")) && find_paths(s, c->config_path) &&
@@ -202,14 +205,20 @@ enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed,
 void setup_say_file_system(const struct setup *s, const struct config *server)
 {
 	char *advice = file_system_advice(server->directory), *cut = NULL;
+	char *of_data = server->data_directory[0] ? file_system_advice(server->data_directory) : NULL;
 	struct hardware_disk disk;
 
 	if (advice)
 		setup_say(s, "note: %s", advice);
-	if (server->kind == SERVER_CORE && hardware_measure(server, &disk))
+	if (of_data)
+		setup_say(s, "note: %s", of_data);
+	if (server->kind == SERVER_CORE && hardware_measure(server, true, &disk)) {
+		disk.limit = s->level >= LEVEL_LARGE_STORES ? disk.limit : CAPACITY_MAX;
 		cut = hardware_cut_short(&disk);
+	}
 	if (cut)
 		setup_say(s, "warning: %s", cut);
 	mem_free(cut);
+	mem_free(of_data);
 	mem_free(advice);
 }

@@ -35,6 +35,7 @@ struct setup {
 	char dir[CONFIG_PATH_MAX];
 	char path[SETUP_PATH_BYTES], draft[SETUP_PATH_BYTES], leaving[SETUP_PATH_BYTES], mark[SETUP_PATH_BYTES];
 	int lock;
+	uint64_t level;        /* the cluster's, once it was asked; until then this release's */
 	struct keyring member; /* join, with a project's token: the access server's keys */
 };
 
@@ -68,6 +69,7 @@ bool install_never_ran(const struct setup *s); /* the servers of the draft, whic
 bool install_prepare(struct setup *s, const char *towards, struct host *out);
 bool install_draft(struct setup *s, const struct plan *p); /* writes and loads it */
 void install_say_plan(const struct setup *s, const struct plan *p);
+bool install_has_slow_disks(const struct setup *s); /* by the options */
 /* Formats all directories, and puts the configuration in place. ca: signs the certificates; NULL: the cluster
  * does. */
 bool install_format(struct setup *s, const struct keyring *ca);
@@ -76,6 +78,20 @@ bool install_start(struct setup *s, bool hints); /* the hint servers, or the oth
 struct cluster_status *install_wait(struct setup *s); /* until all are up; the status, or NULL */
 void install_finish(struct setup *s);
 void install_say_without_systemd(const struct setup *s);
+
+/* --- slow_disk.c: core servers with their data on a slow disk, and journal and index on an SSD --- */
+bool slow_disk_has_level(const struct cluster_status *status);
+bool slow_disk_is_mounted(const char *dir, const char *data); /* both */
+bool slow_disk_is_empty(const char *data);
+/* Warns of a small SSD, and refuses one that two replicas of a block could share unless that is accepted.
+ * `changed` is a core server as it will be; NULL: all of the configuration are new. `goes` is one that it
+ * replaces, or 0. `status` is NULL for a new cluster. */
+bool slow_disk_judge_ssd(struct setup *s, const struct cluster_status *status, const struct config *changed,
+                         server_id_t goes);
+void slow_disk_warn_of_ssd(const struct setup *s, const struct cluster_status *status,
+                           const struct config *server); /* only the warning */
+/* Whether no block gets two replicas on this machine. False, too, if the leader does not answer. */
+bool slow_disk_replicas_lie_apart(struct setup *s, const struct cluster_status *status, const char *site);
 
 /* --- votes.c --- */
 bool votes_enter(struct setup *s); /* makes this machine's hint server a member, without a vote */

@@ -205,6 +205,28 @@ static char *with_core(const char *text)
 	return edit_add_core(text, &parsed, "core3", 13, "/c");
 }
 
+Test(edit, a_key_is_set_in_its_own_section_and_keeps_its_comment)
+{
+	static const struct {
+		const char *before, *after;
+	} cases[] = {
+		{"[server core2]\ndirectory = /a",
+	         "[server core2]\ndirectory = /a\n[server core]\ndirectory = /n\n"},
+		{"[Server core] # x\r\ndata_directory = /b\r\n",
+	         "[Server core] # x\ndirectory = /n\r\ndata_directory = /b\r\n"},
+		{"[server core]\n# directory = /x\n Directory=\"/a #b\"  ; mine\n[server core2]\ncache = 1",
+	         "[server core]\n# directory = /x\n Directory=/n  ; mine\n[server core2]\ncache = 1"},
+	};
+
+	for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+		char *text = edit_set(cases[i].before, "server core", "directory", "/n");
+
+		cr_assert_str_eq(text, cases[i].after);
+		cr_assert_eq(edit_has(cases[i].before, "server core", "directory"), i == 2);
+		mem_free(text);
+	}
+}
+
 Test(edit, a_line_comes_and_goes_and_the_rest_stays)
 {
 	static const char text[] = HEAD "[machine]\ncore = 11 /a # old\ncore2 = 12 /b\nhint = 18\n"

@@ -9,10 +9,11 @@
 #define TIB ((uint64_t)1 << 40)
 #define GIB ((uint64_t)1 << 30)
 
-/* A letter for each finding: cut short, offer, two replicas, memory. */
+/* A letter for each finding: can grow, beyond the limit, two replicas, small SSD, memory, spinning index. */
 static const char *findings(const struct hardware *h)
 {
-	static const char *const words[] = {"at most 16.0 TiB", "can use the rest", "can hold two", "far too"};
+	static const char *const words[] = {"disk grow core2", "at most 128.0 TiB", "can hold two",
+	                                    "or 2 %",          "0.25 GiB for each", "move-index core2"};
 	static char letters[16];
 	const json_t *text;
 	struct report r;
@@ -23,7 +24,7 @@ static const char *findings(const struct hardware *h)
 	json_array_foreach(json_object_get(r.root, "notices"), i, text)
 		for (unsigned k = 0; k < ARRAY_LEN(words); k++)
 			if (strstr(json_string_value(text), words[k]))
-				letters[n++] = "cotm"[k];
+				letters[n++] = "gltsmi"[k];
 	letters[n] = '\0';
 	cr_assert_eq(report_end(&r), CTL_OK);
 	return letters;
@@ -59,22 +60,46 @@ static bool doubles_on_first_machine(const struct map *m)
 	return false;
 }
 
+static struct hardware_disk plain(uint64_t device, uint64_t bytes)
+{
+	const struct hardware_place place = {.dir = "/a", .device = device, .drive = device, .bytes = bytes};
+
+	return (struct hardware_disk){
+		.name = "core2", .site = 1, .limit = 16 * TIB, .data = place, .index = place};
+}
+
+static struct hardware_disk behind(uint64_t ssd, uint64_t ssd_bytes, uint64_t device, uint64_t bytes)
+{
+	struct hardware_disk d = plain(device, bytes);
+
+	d.split = true;
+	d.data.spins = true;
+	d.index = plain(ssd, ssd_bytes).index;
+	return d;
+}
+
 TestSuite(hardware, .init = cr_redirect_stderr);
 
 Test(hardware, names_a_disk_that_is_cut_short)
 {
-	struct hardware h = {.disk = {{"/a", 1, 0, 7, 16 * TIB}}, .disks = 1};
+	struct hardware h = {.disk = {plain(7, 16 * TIB)}, .disks = 1};
 
 	cr_assert_str_eq(findings(&h), "");
-	h.disk[0].bytes = 22 * TIB;
-	cr_assert_str_eq(findings(&h), "c");
+	h.disk[0] = plain(7, 22 * TIB);
+	cr_assert_str_eq(findings(&h), "g");
 	h.disk[0].capacity = 20 * TIB;
-	cr_assert_str_eq(findings(&h), "c");
+	cr_assert_str_eq(findings(&h), "g");
 	h.disk[0].capacity = 16 * TIB;
+	cr_assert_str_eq(findings(&h), "");
+	h.disk[0] = behind(6, 4 * TIB, 7, 130 * TIB);
+	cr_assert_str_eq(findings(&h), "g");
+	h.disk[0].limit = 128 * TIB;
+	cr_assert_str_eq(findings(&h), "l");
+	h.disk[0].data.bytes = 22 * TIB;
 	cr_assert_str_eq(findings(&h), "");
 }
 
-Test(hardware, offers_a_second_server_only_where_placement_keeps_replicas_apart)
+Test(hardware, warns_of_a_shared_disk_unless_placement_keeps_replicas_apart)
 {
 	static const struct {
 		const char *servers;
@@ -84,13 +109,20 @@ Test(hardware, offers_a_second_server_only_where_placement_keeps_replicas_apart)
 
 	for (unsigned i = 0; i < ARRAY_LEN(shapes); i++) {
 		struct map *m = map_of(shapes[i].servers);
-		struct hardware h = {
-			.disk = {{"/a", 1, 0, 7, 22 * TIB}, {"/b", 1, 0, 7, 22 * TIB}}, .disks = 1, .map = m};
+		struct hardware h = {.disk = {plain(7, 22 * TIB), plain(7, 22 * TIB)}, .disks = 2, .map = m};
+		const char *expected = shapes[i].safe ? "" : "t";
 
 		cr_assert_eq(doubles_on_first_machine(m), !shapes[i].safe, "%s", shapes[i].servers);
-		cr_assert_str_eq(findings(&h), shapes[i].safe ? "co" : "c", "%s", shapes[i].servers);
-		h.disks = 2;
-		cr_assert_str_eq(findings(&h), shapes[i].safe ? "" : "t", "%s", shapes[i].servers);
+		cr_assert_str_eq(findings(&h), expected, "%s", shapes[i].servers);
+		h.disk[0] = behind(6, TIB, 7, TIB);
+		h.disk[1] = behind(6, TIB, 8, TIB);
+		cr_assert_str_eq(findings(&h), expected, "%s", shapes[i].servers);
+		h.disk[1].index.device = 5; /* another partition */
+		cr_assert_str_eq(findings(&h), expected, "%s", shapes[i].servers);
+		h.disk[1] = plain(6, TIB);
+		cr_assert_str_eq(findings(&h), expected, "%s", shapes[i].servers);
+		h.disk[1] = behind(5, TIB, 8, TIB);
+		cr_assert_str_eq(findings(&h), "", "%s", shapes[i].servers);
 		map_free(m);
 	}
 }
@@ -98,24 +130,54 @@ Test(hardware, offers_a_second_server_only_where_placement_keeps_replicas_apart)
 Test(hardware, counts_the_projects_that_may_use_the_site)
 {
 	struct map *m = map_of("1a2b3c");
-	const struct hardware h = {.disk = {{"/a", 1, 0, 7, 22 * TIB}}, .disks = 1, .map = m};
+	const struct hardware h = {
+		.disk = {behind(6, TIB, 7, TIB), behind(6, TIB, 8, TIB)}, .disks = 2, .map = m};
 
 	map_set_project_sites(m, 5, 6);
-	cr_assert_str_eq(findings(&h), "co");
+	cr_assert_str_eq(findings(&h), "");
 	map_set_project_sites(m, 6, 3);
-	cr_assert_str_eq(findings(&h), "c");
+	cr_assert_str_eq(findings(&h), "t");
+	map_free(m);
+}
+
+Test(hardware, weighs_an_ssd_against_all_disks_behind_it)
+{
+	struct map *m = map_of("1a2b3c");
+	struct hardware h = {.disk = {behind(6, 200 * GIB, 7, 8 * TIB), behind(6, 200 * GIB, 8, 8 * TIB)},
+	                     .disks = 1,
+	                     .map = m};
+
+	cr_assert_str_eq(findings(&h), "");
+	h.disks = 2;
+	cr_assert_str_eq(findings(&h), "s");
+	h.disk[1].capacity = 2 * TIB;
+	cr_assert_str_eq(findings(&h), "");
 	map_free(m);
 }
 
 Test(hardware, weighs_memory_against_what_can_be_stored)
 {
-	struct hardware h = {
-		.disk = {{"/a", 1, 0, 7, 8 * TIB}, {"/b", 1, 0, 8, 8 * TIB}}, .disks = 2, .memory = 15 * GIB};
+	struct hardware h = {.disk = {plain(7, 8 * TIB), plain(8, 8 * TIB)}, .disks = 2, .memory = 6 * GIB};
 
+	cr_assert_str_eq(findings(&h), "");
+	h.memory = 5 * GIB;
 	cr_assert_str_eq(findings(&h), "m");
-	h.disk[1].device = 7;
+	h.disk[1] = plain(7, 8 * TIB);
 	cr_assert_str_eq(findings(&h), "t");
-	h.disk[1].device = 8;
-	h.disk[1].capacity = 7 * TIB;
+	h.disk[1] = plain(8, 8 * TIB);
+	h.disk[1].capacity = 4 * TIB;
+	cr_assert_str_eq(findings(&h), "");
+}
+
+Test(hardware, asks_for_more_memory_or_an_ssd_if_the_index_spins)
+{
+	struct hardware h = {.disk = {plain(7, 8 * TIB)}, .disks = 1, .memory = 16 * GIB};
+
+	h.disk[0].index.spins = true;
+	cr_assert_str_eq(findings(&h), "i");
+	h.memory = 33 * GIB;
+	cr_assert_str_eq(findings(&h), "");
+	h.memory = 3 * GIB;
+	h.disk[0] = behind(6, TIB, 7, 8 * TIB);
 	cr_assert_str_eq(findings(&h), "");
 }
