@@ -89,7 +89,7 @@ def without_a_file(cluster, core, files):
         f.truncate(TIB)
     refuses(core, f"the data file data.1 has {TIB} bytes")
     os.rename(f"{core.directory}/away", second)
-    whole = Rescue(cluster, [core], "--snapshots")
+    whole = Rescue(cluster, [core], "--snapshots", "--image", cluster.of("hint")[0].directory, well=(0,))
     for name, content in files.items():
         same(f"{whole.files}/{name}", content)
 
@@ -110,7 +110,8 @@ def use(cluster, core):
         overwrite(f"{mount}/vm/disk", content, draw)
         core.kill()
         core.start()
-        serves(cluster, core)
+        commits = writer.count()
+        wait_for("further commits", lambda: writer.count() > commits + 3 or writer.error, 180)
     expect(writer.stop() and not writer.error, f"the writer has failed: {writer.error}")
     files["vm/disk"] = bytes(content)
     cluster.kill_all()

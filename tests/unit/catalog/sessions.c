@@ -262,6 +262,26 @@ Test(catalog_sessions, core_servers_make_map_versions)
 	}
 }
 
+Test(catalog_sessions, a_store_that_has_become_large_gets_its_weight_and_keeps_it)
+{
+	const uint64_t totals[] = {((uint64_t)16 << 40) - 12288, (uint64_t)17 << 40};
+	struct msg op = {
+		.type = MSG_TYPE_op_session,
+		.op_session = {.server = 7, .kind = SERVER_CORE, .boot = 70, .start = 1,
+		               .addr = text("127.1.0.7:7000")},
+	};
+	session_id_t session = 0;
+
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
+	for (unsigned i = 0; i < 3; i++) { /* the first registration comes again, late */
+		op.op_session.total = totals[i % 2];
+		cr_assert_eq(apply(&op), STATUS_OK);
+		session = i == 0 ? w.reply.m.r_session.given : session;
+		cr_assert_eq(w.reply.m.r_session.given, session);
+		cr_assert_eq(map_find_server(catalog_map(w.cat), 7)->weight, i == 0 ? 16383 : 17408);
+	}
+}
+
 /* A4: a file is placed by the map it names, as long as it names it. */
 Test(catalog_sessions, old_maps_are_kept_while_files_name_them)
 {

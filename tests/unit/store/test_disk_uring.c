@@ -29,7 +29,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-	static const char *const names[] = {"a", "data", "journal", "b", "f"};
+	static const char *const names[] = {"a", "data", "data.1", "data.2", "journal", "b", "f"};
 	char name[128];
 
 	disk_uring_close(disk);
@@ -359,9 +359,10 @@ static struct store *open_store(struct kv *kv, const struct store_config *c)
 	return s;
 }
 
-Test(disk_uring, carries_a_store_over_a_kill)
+static void carry_store(uint32_t file_pages)
 {
-	struct store_config c = {.now = now, .journal_bytes = 4 << 20, .data_bytes_max = 64 << 20};
+	struct store_config c = {.now = now, .journal_bytes = 4 << 20, .data_bytes_max = 64 << 20,
+	                         .file_pages = file_pages};
 	struct kv *kv = kv_new_mem();
 	struct iobuf *b = iobuf_new(1 << 20);
 	struct store_req w[40];
@@ -372,6 +373,10 @@ Test(disk_uring, carries_a_store_over_a_kill)
 		b->data[i] = (uint8_t)(i / 4096 + i);
 	cr_assert_eq(store_format(disk, kv, 1, 1, &c), 0);
 	s = open_store(kv, &c);
+	if (file_pages)
+		store_make_large(s);
+	while (file_pages && !store_is_large(s))
+		cr_assert(disk_uring_wait(disk));
 	for (unsigned i = 0; i < 40; i++) {
 		w[i] = (struct store_req){.op = STORE_WRITE, .file = 1, .block = i / 4, .block_shift = 20,
 		                          .len = i % 4 ? 5000 : 1 << 20, .off = i % 4 * 100000,
@@ -398,6 +403,17 @@ Test(disk_uring, carries_a_store_over_a_kill)
 	store_close(s);
 	iobuf_put(b);
 	kv_close(kv);
+}
+
+Test(disk_uring, carries_a_store_over_a_kill)
+{
+	carry_store(0);
+}
+
+Test(disk_uring, makes_the_further_files_of_a_large_store)
+{
+	carry_store(1500);
+	cr_assert(disk_uring_has(disk, "data.1"));
 }
 
 /* --- the loop --- */
