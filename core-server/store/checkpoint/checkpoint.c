@@ -275,10 +275,11 @@ static void on_fetched(struct kv_fetch *fetch)
 static void index_step(struct checkpoint *c)
 {
 	struct store *s = c->store;
+	const bool hurry = s->checkpoints.waiters || checkpoint_due(s, s->config.now(s->config.ctx));
 	int rc;
 
 	if (!c->fetch_begun)
-		index_fetch_for_save(s, &c->cursor, &c->fetch);
+		index_fetch_for_save(s, &c->cursor, hurry, &c->fetch);
 	c->fetch_begun = kv_fetching(&c->fetch);
 	if (c->fetch_begun)
 		return;

@@ -256,8 +256,8 @@ struct index_cursor {
 
 void index_cut(struct store *s, struct index_cursor *cursor);
 void index_place_page(const struct home_page *it);
-/* Before each transaction, which begins when `f` has ended. */
-void index_fetch_for_save(struct store *s, struct index_cursor *m, struct kv_fetch *f);
+/* Before each transaction, which begins when `f` has ended. hurry: somebody waits for the checkpoint's end. */
+void index_fetch_for_save(struct store *s, struct index_cursor *m, bool hurry, struct kv_fetch *f);
 /* True if the next checkpoint removes the rest of that deleted file. */
 bool index_leaves_removal(const struct store *s, const struct index_cursor *m, const struct file *f);
 /* Within a transaction. *done: this was the rest. */

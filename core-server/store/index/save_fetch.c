@@ -5,18 +5,19 @@
 #include "core-server/store/format/fetch_jobs.h"
 #include "core-server/store/state.h"
 
-/* The journal is not cut while deleted files are removed, and writers need it. */
+/* The journal is not cut while deleted files are removed. So once the next checkpoint is due, they get no more
+ * than this of the present one. */
 #define REMOVING_MAX NSEC_SEC
 
 /* Returns how many files it covers. */
-static unsigned fetch_deleted_files(struct store *s, struct index_cursor *m, struct kv_fetch *f)
+static unsigned fetch_deleted_files(struct store *s, struct index_cursor *m, bool hurry, struct kv_fetch *f)
 {
 	const nsec_t now = s->config.now(s->config.ctx);
 	struct removal_job job = {.records = s->config.commit_tables};
 
 	if (m->removing == 0)
 		m->removing_since = now;
-	else if (now - m->removing_since > REMOVING_MAX)
+	else if (hurry && now - m->removing_since > REMOVING_MAX)
 		m->removing = MAX(m->removing, s->config.remove_commits);
 	for (const struct file *file = s->index.kv_dead ? s->index.cut_files : NULL;
 	     file && job.files < REMOVALS_MAX; file = file->cnext) {
@@ -45,7 +46,7 @@ static unsigned fetch_changed_block(struct store *s, const struct blk *b, struct
 	return MAX((unsigned)__builtin_popcountll(job.live) + b->tables_n, 1u);
 }
 
-void index_fetch_for_save(struct store *s, struct index_cursor *m, struct kv_fetch *f)
+void index_fetch_for_save(struct store *s, struct index_cursor *m, bool hurry, struct kv_fetch *f)
 {
 	const struct blk *b = m->blk;
 	unsigned tables = 0;
@@ -54,7 +55,7 @@ void index_fetch_for_save(struct store *s, struct index_cursor *m, struct kv_fet
 	if (!kv_is_cold(s->kv))
 		return;
 	fetch_store_records(s->kv, f);
-	m->allowed = (struct index_allowance){.removals = fetch_deleted_files(s, m, f)};
+	m->allowed = (struct index_allowance){.removals = fetch_deleted_files(s, m, hurry, f)};
 	if (m->allowed.removals > 0)
 		return;
 	for (; b && tables < s->config.commit_tables; b = b->cnext, m->allowed.blks++)
