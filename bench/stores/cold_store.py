@@ -105,7 +105,8 @@ class Store:
 
     def __init__(self, programs: str, root: str, model: Model) -> None:
         self.model, self.root = model, root
-        options = {"core": {"capacity": f"{model.gib * 3 // 2 + 8}GiB", "journal": "128MiB"},
+        # A server takes 2 % of its capacity in advance, which is memory here until its data lies behind the model.
+        options = {"core": {"capacity": "32GiB", "journal": "128MiB"},
                    "access": {"nbd": "yes", "nbd_directory": f"{root}/nbd"}}
         self.cluster = Cluster(programs, root, sites=1, cores=2, options=options)
         self.core, self.second_core = self.cluster.of("core")
@@ -239,6 +240,8 @@ def cold_store(bindir: str, programs: str, root: str, model: Model, all_sums: bo
         wait_for("the model of the disks", lambda: os.path.exists(f"{root}/model/index"))
         run(["mount", "--bind", f"{root}/model/index", f"{index}/data.mdb"])
         run(["mount", "--bind", f"{root}/model/data", data])
+        store.core.options["capacity"] = f"{model.gib * 3 // 2 + 8}GiB"
+        store.core.write_config()
         if not model.mib_a_tib:
             subprocess.run(["cat", f"{root}/model/index"], stdout=subprocess.DEVNULL, check=True)
         store.start_core()
