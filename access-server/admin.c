@@ -35,6 +35,7 @@ static json_t *volume_json(struct access *a)
 	admin_put(o, "reads", v.reads);
 	admin_put(o, "read_ahead_bytes", v.read_ahead);
 	admin_put(o, "read_ahead_unused_bytes", v.read_ahead_unused);
+	admin_put(o, "version_lists", v.version_lists);
 	admin_put(o, "flushes", v.flushes);
 	admin_put(o, "logged", v.logged);
 	return o;

@@ -4,7 +4,7 @@ dc_library(dc_volume
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
 	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/gate.c blocks/lag.c
 	blocks/pinned.c blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/stand_in.c blocks/unreadable.c blocks/usage.c
-	blocks/sums.c blocks/writer.c blocks/writer_acks.c
+	blocks/evicted.c blocks/sums.c blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
 	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c
 	snapshots/base_read.c snapshots/survey.c snapshots/view.c

@@ -5,7 +5,7 @@
 
 static void check_without_exclusive(const struct file *f)
 {
-	CHECK(!f->blocks.records && !f->blocks.table && !f->blocks.no_room);
+	CHECK(!f->blocks.records && !f->blocks.table && !f->blocks.evicted && !f->blocks.no_room);
 	CHECK(!f->blocks.n && !f->blocks.gate);
 	CHECK(!f->inode.size_dirty && !f->inode.times_dirty && !f->inode.times_set);
 	CHECK(f->inode.trim_from == UINT64_MAX);

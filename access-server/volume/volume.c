@@ -48,6 +48,10 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.exceptions_max = EXCEPTIONS_MAX;
 	if (v->config.dirents_bytes == 0)
 		v->config.dirents_bytes = NAMES_DIRENTS_BYTES;
+	if (v->config.clean_blocks_max == 0)
+		v->config.clean_blocks_max = BLOCKS_CLEAN_MAX;
+	if (v->config.evicted_blocks_max == 0)
+		v->config.evicted_blocks_max = BLOCKS_EVICTED_MAX;
 	if (v->config.turn_blocks == 0)
 		v->config.turn_blocks = TURN_BLOCKS;
 	if (v->config.turn_items == 0)

@@ -33,6 +33,8 @@ struct volume_config {
 	nsec_t hold_rest;                /* ... but not so soon after others wanted it; default 10 s */
 	unsigned held_max;               /* exclusive leases on unused files; default 20000 */
 	unsigned exceptions_max;         /* exceptions in one CLOSE; default 65536, which core servers accept */
+	unsigned clean_blocks_max;       /* blocks without records in the files' tables; default 262144 */
+	unsigned evicted_blocks_max;     /* further ones of which only the version is kept; default 8388608 */
 	unsigned turn_blocks;            /* blocks that are decided or settled in a turn; default 4096 */
 	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
@@ -105,6 +107,7 @@ struct vol_stats {
 	uint64_t files, buffered_bytes, stale_blocks, repairs, recoveries, hedged, lost_handles;
 	uint64_t lost_pages; /* pages that no replica can read */
 	uint64_t writes, reads, flushes;
+	uint64_t version_lists;                 /* LISTs that were sent to learn the version of a block */
 	uint64_t read_ahead, read_ahead_unused; /* bytes */
 	uint64_t leaseless, compared; /* reads without a lease, and questions about pages that differ */
 	uint64_t held; /* files */

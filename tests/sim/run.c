@@ -441,6 +441,7 @@ void run(const struct run_options *o, struct run_result *out)
 	if (o->cold)
 		shape.cold_ns = shape_cold_ns(o->seed);
 	shape.regions = !o->scenario && !o->even && o->seed / 7 % 4 != 3;
+	shape.evicts = !o->scenario && o->seed % 7 == 5;
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);
 	cluster_init(c, &shape, o->tracing);

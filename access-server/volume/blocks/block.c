@@ -2,12 +2,14 @@
  *
  * Invariants:
  * - a block without records is settled: every replica without a stale bit has `version`; only such
- *   a block may be forgotten (LRU), since a LIST of any clean replica brings its version back;
- * - while something is being learnt or scanned in a file none of its blocks is forgotten, so a late
- *   answer never replaces newer knowledge. */
+ *   a block may be evicted (LRU). Its version then moves to evicted.c. Once it is forgotten there too, a LIST
+ *   of any clean replica brings it back;
+ * - while a file is being scanned none of its blocks is evicted, and while a version is being learnt it is not
+ *   forgotten, so a late answer never replaces newer knowledge. */
 #include "access-server/volume/blocks/writer.h"
 
-#define LEARN_AHEAD 64
+#define LEARN_AHEAD 64       /* versions that an answer should bring */
+#define LEARN_RANGE_MAX 1024 /* blocks that a question covers */
 #define LEARNS_MAX 16
 #define EVICT_MAX 8192 /* blocks dropped in one call: more than can be added between two */
 #define EVICT_KEPT 1024 /* gives up after finding so many that must stay */
@@ -18,6 +20,7 @@ struct learn {
 	uint64_t no;           /* the block that is wanted */
 	unsigned tried;        /* bits: replicas that could not answer */
 	unsigned asking;       /* which replica is asked; REPLICAS: none */
+	bool cut_short;        /* an answer has ended before `no` */
 	struct rpc *rpc;
 	struct vol_timer timer; /* when to try the next replica */
 };
@@ -30,25 +33,41 @@ struct block *block_find(struct file *f, uint64_t no)
 	return b;
 }
 
+static uint64_t block_count(const struct file *f)
+{
+	return DIV_UP(f->inode.current.size, file_block_bytes(f));
+}
+
+/* For the many files of one block, a chunk of evicted.c would take more memory than the blocks do. */
+static bool keeps_evicted(const struct file *f)
+{
+	return block_count(f) > 1;
+}
+
 /* Called between events, when no function has a pointer to a block. Blocks that must stay are moved to the
  * end of the list, so that the next call begins with others. That includes all blocks of a file that is being
  * scanned. */
 void blocks_evict(struct volume *v)
 {
+	const unsigned max = v->config.clean_blocks_max;
 	unsigned kept = 0;
 
-	for (unsigned n = 0; v->blocks.clean_n > BLOCKS_CLEAN_MAX && n < EVICT_MAX && kept < EVICT_KEPT; n++) {
+	for (unsigned n = 0; v->blocks.clean_n > max && n < EVICT_MAX && kept < EVICT_KEPT; n++) {
 		struct block *b = v->blocks.clean_lru;
+		struct file *f = b->f;
 
-		if (b->f->blocks.learns || b->f->blocks.scans || b->retain || b->lifts) {
+		if ((f->blocks.learns && !keeps_evicted(f)) || f->blocks.scans || b->retain || b->lifts) {
 			DL_DELETE(v->blocks.clean_lru, b);
 			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;
 		} else {
-			b->f->blocks.all_known = false;
+			f->blocks.all_known = false;
+			if (b->known && keeps_evicted(f))
+				evicted_add(b);
 			block_drop(b);
 		}
 	}
+	evicted_trim(v);
 }
 
 static void on_block_timer(struct volume *v UNUSED, struct vol_timer *t)
@@ -72,6 +91,7 @@ struct block *block_get(struct file *f, uint64_t no)
 	table_grow_early(&b->hh);
 	DL_APPEND(v->blocks.clean_lru, b);
 	v->blocks.clean_n++;
+	evicted_restore(b);
 	return b;
 }
 
@@ -109,6 +129,7 @@ void blocks_drop(struct file *f)
 
 	HASH_ITER(hh, f->blocks.table, b, next)
 		block_drop(b);
+	evicted_drop(f);
 	f->blocks.all_known = false;
 }
 
@@ -157,7 +178,7 @@ static void take_list(struct file *f, server_id_t s, uint64_t first, uint64_t la
 			retained = listed_retained(r, at);
 			at += LIST_ENTRY_BYTES;
 		}
-		if (file_place(f, no, server)) {
+		if (!evicted_has(f, no) && file_place(f, no, server)) {
 			uint8_t mask = stale_mask(f, no, server);
 
 			for (unsigned i = 0; i < REPLICAS; i++)
@@ -183,6 +204,11 @@ static bool on_learn_list(struct rpc *rpc, const struct msg *m)
 	peer_answered(f->v, m, r.status);
 	if (r.status == STATUS_OK) {
 		take_list(f, m->src, first, last, &r);
+		if (r.more && r.next <= l->no && first < l->no) {
+			l->cut_short = true;
+			learn_next(l);
+			return true;
+		}
 		learn_end(l);
 		file_wake(f);
 		return true;
@@ -203,11 +229,42 @@ static void on_learn_timer(struct volume *v UNUSED, struct vol_timer *t)
 	learn_next(l);
 }
 
-/* Where the question about block `no` ends: before the first block that lags in that site. The answer may lack
- * it, and arrive after its repair. */
-static uint64_t learn_last(const struct file *f, uint64_t no, unsigned slot)
+/* How many blocks to ask for. A server has only its share of the site's replicas, so a site with more servers
+ * needs a longer range for as many versions. */
+static uint64_t learn_range(const struct file *f, unsigned slot)
 {
-	const uint64_t last = no >= BLOCK_LOG ? no : no + LEARN_AHEAD - 1;
+	const uint16_t site = f->blocks.site[slot];
+	uint64_t servers = 0, range;
+
+	for (unsigned k = 0; k < f->blocks.map->servers; k++)
+		servers += f->blocks.map->server[k].site == site;
+	range = MIN(LEARN_AHEAD * servers / slots_count(slots_in_site(f->blocks.site, site)), block_count(f));
+	return MIN(MAX(range, (uint64_t)LEARN_AHEAD), (uint64_t)LEARN_RANGE_MAX);
+}
+
+/* Where the question about block `no` begins. In a large file that is a multiple of the range, so that
+ * scattered questions neither overlap nor leave gaps. As in learn_last(), it covers no block that lags. */
+static uint64_t learn_first(const struct file *f, uint64_t no, unsigned slot, uint64_t range)
+{
+	const unsigned slots = slots_in_site(f->blocks.site, f->blocks.site[slot]);
+	const uint64_t first = no - no % range;
+	struct stale_run run;
+
+	if (block_count(f) <= LEARN_AHEAD)
+		return no;
+	for (uint64_t at = first; stale_next(&f->blocks.stale, at, &run) && run.first < no; at = run.last + 1) {
+		if (run.mask & slots)
+			return no;
+		if (run.last >= no)
+			break;
+	}
+	return first;
+}
+
+/* Where the question about block `no` ends: at `last`, or before the first block that lags in that site. The
+ * answer may lack it, and arrive after its repair. */
+static uint64_t learn_last(const struct file *f, uint64_t no, unsigned slot, uint64_t last)
+{
 	const unsigned slots = slots_in_site(f->blocks.site, f->blocks.site[slot]);
 	struct stale_run run = {.last = no};
 
@@ -223,6 +280,7 @@ static void learn_next(struct learn *l)
 	struct msg m = {.type = MSG_TYPE_list};
 	unsigned order[REPLICAS], n, i = 0;
 	server_id_t server[REPLICAS];
+	uint64_t range;
 
 	rpc_cancel(l->rpc);
 	l->rpc = NULL;
@@ -239,9 +297,11 @@ static void learn_next(struct learn *l)
 	}
 	l->asking = order[i];
 	m.dst = server[l->asking];
-	m.list.first = l->no;
-	m.list.last = learn_last(f, l->no, l->asking);
-	m.list.max = LEARN_AHEAD;
+	range = l->no >= BLOCK_LOG ? 1 : learn_range(f, l->asking);
+	m.list.first = l->cut_short ? l->no : learn_first(f, l->no, l->asking, range);
+	m.list.last = learn_last(f, l->no, l->asking, m.list.first + (range - 1));
+	m.list.max = LEARN_RANGE_MAX;
+	f->v->stats.version_lists++;
 	l->rpc = file_rpc(f, &m, on_learn_list, l, 0);
 	timer_set(f->v, &l->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 100 * NSEC_MSEC));
 }
@@ -254,6 +314,8 @@ struct block *block_known(struct file *f, uint64_t no)
 
 	if (b && b->known)
 		return b;
+	if (evicted_has(f, no))
+		return block_get(f, no);
 	if (f->blocks.all_known) {
 		b = block_get(f, no);
 		block_learnt(b, VERSION_NONE, 0);
@@ -275,6 +337,16 @@ struct block *block_known(struct file *f, uint64_t no)
 	DL_APPEND(f->blocks.learns, l);
 	learn_next(l);
 	return NULL;
+}
+
+bool learns_cover(const struct file *f, uint64_t first, uint64_t last)
+{
+	const struct learn *l;
+
+	DL_FOREACH(f->blocks.learns, l)
+		if (l->rpc && l->rpc->m.list.first <= last && first <= l->rpc->m.list.last)
+			return true;
+	return false;
 }
 
 void learns_cancel(struct file *f)

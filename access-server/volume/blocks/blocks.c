@@ -36,7 +36,7 @@ void blocks_file_free(struct file *f)
 
 void blocks_lease_begins(struct file *f)
 {
-	CHECK(!f->blocks.records && !f->blocks.table);
+	CHECK(!f->blocks.records && !f->blocks.table && !f->blocks.evicted);
 	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = 0;
 }
 

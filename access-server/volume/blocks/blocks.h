@@ -13,6 +13,7 @@
 #include "common/wire/snapshot.h"
 
 #define BLOCKS_CLEAN_MAX 262144
+#define BLOCKS_EVICTED_MAX (8u << 20)
 #define UNREADABLE_MAX 1024 /* pages that are remembered per file */
 #define PAGE_UNKNOWN UINT32_MAX
 
@@ -37,6 +38,7 @@ struct file_blocks {
 
 	struct block *table; /* by number */
 	bool all_known;      /* blocks that are not in the table were never written */
+	struct evicted_chunk *evicted; /* versions of blocks that have left the table (evicted.c) */
 	struct pinned *pinned;         /* NULL: the file is not stamped, or not held */
 	struct learn *learns;
 	struct scan *scans;
@@ -84,6 +86,8 @@ struct vol_blocks {
 	unsigned dirty_n;
 	struct block *clean_lru; /* blocks without records, least recently used first */
 	unsigned clean_n;
+	struct evicted_chunk *chunk_lru; /* of all files, least recently used first */
+	unsigned chunks;
 	struct block *coalescing; /* blocks whose small records wait a little, to be sent together */
 	uint64_t coalesced;       /* the bytes in these records */
 	struct vol_timer push;    /* sends them at the latest */

@@ -165,6 +165,7 @@ void retained_count_begins(struct file *f)
 {
 	for (struct block *b = f->blocks.table; b; b = b->hh.next)
 		b->retained_known = b->retained_fresh = false;
+	evicted_forget_retained(f);
 }
 
 void retained_counted(struct file *f, const struct scan *s)
@@ -178,6 +179,8 @@ void retained_counted(struct file *f, const struct scan *s)
 		if (b) {
 			b->retained = retained = b->retained_fresh ? MAX(b->retained, retained) : retained;
 			b->retained_known = true;
+		} else {
+			evicted_set_retained(f, e->no, retained);
 		}
 		all += retained;
 	}

@@ -7,6 +7,16 @@
 void block_clean(struct block *b); /* it has no records any more: moves it to clean_lru */
 void block_drop(struct block *b);
 void blocks_drop(struct file *f);
+bool learns_cover(const struct file *f, uint64_t first, uint64_t last); /* an answer may tell of one of these */
+
+/* --- evicted.c --- */
+void evicted_add(const struct block *b); /* it is known and settled, and about to leave the table */
+bool evicted_has(const struct file *f, uint64_t no);
+void evicted_restore(struct block *b); /* it is new in the table: takes its entry, if there is one */
+void evicted_set_retained(struct file *f, uint64_t no, uint32_t retained);
+void evicted_forget_retained(struct file *f);
+void evicted_trim(struct volume *v); /* drops the oldest entries beyond the limit */
+void evicted_drop(struct file *f);
 
 /* --- buffer.c --- */
 void buffer_leave(struct file *f); /* the lease ends: its writes wait for the next one */

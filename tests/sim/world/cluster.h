@@ -76,6 +76,7 @@ struct shape {
 	unsigned held_max;          /* files that a mount keeps; 0: as many as always */
 	uint64_t catalog_room;      /* that voters keep free; 0: so little that commits are small */
 	unsigned repairs_max;       /* of files in the background at once, by a mount; 0: as many as always */
+	bool evicts;                /* access servers keep only the versions of blocks without records */
 	unsigned exceptions_max;    /* of a CLOSE; 0: as many as always */
 	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_evict() */
 	bool restarts;              /* access servers are killed while their keepers live */

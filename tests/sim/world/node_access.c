@@ -171,6 +171,8 @@ void access_begin(struct node *n)
 	        .repairs_max = n->c->shape.repairs_max,
 	        .exceptions_max = n->c->shape.exceptions_max,
 	        .turn_blocks = n->c->shape.exceptions_max ? 1 : 0,
+	        .clean_blocks_max = n->c->shape.evicts ? 1 : 0,
+	        .evicted_blocks_max = n->c->shape.evicts && n->c->shape.seed % 2 ? 256 : 0,
 	        .turn_items = n->c->shape.seed % 2 ? 1 : 0,
 	        .dirents_bytes = n->c->shape.lists ? 1 : 0, /* as few as there can be */
 	        .hold_after = n->c->shape.hold_after,

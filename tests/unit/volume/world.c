@@ -69,17 +69,19 @@ static void leader_durability(const struct msg *m, struct msg *reply)
 static void give_map(struct msg *reply)
 {
 	static uint8_t bytes[16384];
-	struct map *map = map_new(3);
+	struct map *map = map_new(3 + w.more_servers);
 	size_t len;
 
 	map->version = 3;
 	map->sites = 3;
-	map->servers = 3;
+	map->servers = 0;
 	for (unsigned i = 0; i < 3; i++) {
 		map->site[i].id = (uint16_t)(i + 1);
-		map->server[i].id = 10 * (i + 1) + 1;
-		map->server[i].site = (uint16_t)(i + 1);
-		map->server[i].weight = 1;
+		for (unsigned k = 0; k <= (i == 0 ? w.more_servers : 0); k++, map->servers++) {
+			map->server[map->servers].id = 10 * (i + 1) + 1 + k;
+			map->server[map->servers].site = (uint16_t)(i + 1);
+			map->server[map->servers].weight = 1;
+		}
 	}
 	/* Where the file has two replicas in one site, so have the servers. */
 	if (w.site[1] == 1)
@@ -574,12 +576,7 @@ void pass(nsec_t time)
 	}
 }
 
-void world_up(void)
-{
-	world_up_in(2);
-}
-
-void world_up_in(uint16_t second_site)
+static void world_begins(uint16_t second_site, unsigned more_servers)
 {
 	static const struct volume_ops ops = {.rtt = on_rtt, .log = on_log};
 	static const struct front_ops front_ops = {
@@ -592,6 +589,7 @@ void world_up_in(uint16_t second_site)
 
 	rig_up(&(struct rig_script){env_send, levels_at_start(WIRE_LEVEL), config, &ops, &front_ops});
 	w.given = 5;
+	w.more_servers = more_servers;
 	w.ino = INO;
 	w.epoch = 1;
 	w.site[0] = 1;
@@ -599,4 +597,19 @@ void world_up_in(uint16_t second_site)
 	w.site[2] = 3;
 	pass(500 * NSEC_MSEC);
 	forget_trace();
+}
+
+void world_up(void)
+{
+	world_begins(2, 0);
+}
+
+void world_up_in(uint16_t second_site)
+{
+	world_begins(second_site, 0);
+}
+
+void world_up_with(unsigned more_servers)
+{
+	world_begins(2, more_servers);
 }

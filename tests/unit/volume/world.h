@@ -9,6 +9,7 @@
 #define BLOCK ((uint64_t)65536)
 
 void world_up_in(uint16_t second_site); /* 1: servers 11 and 21 share a site */
+void world_up_with(unsigned more_servers); /* site 1 also has 12 and so on */
 void pass(nsec_t time);          /* in steps of a millisecond */
 static inline void settle(void)
 {
