@@ -6,6 +6,7 @@
 
 struct bare {
 	const char *dir;
+	char *data_dir;          /* `dir`, unless the server had a data directory */
 	uint64_t cluster;
 	server_id_t server;
 	struct store *store;
@@ -41,8 +42,9 @@ int bare_lock(const char *dir);
 void bare_watch_indexes(void);
 void bare_uses_index(const char *dir); /* NULL: none */
 
-/* False, with a sentence that follows the directory's name. It has to be closed either way. */
-bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size);
+/* False, with a sentence that follows the directory's name. It has to be closed either way. A server's data
+ * directory is looked for among `others`, which ends with NULL, and then where it was at the last start. */
+bool bare_open(struct bare *b, const char *dir, char *const *others, char *why, size_t why_size);
 void bare_close(struct bare *b);
 /* NULL, or why it may lack changes that its server had confirmed. */
 const char *bare_trouble(const struct bare *b);

@@ -12,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
+#include "common/server/data_dir.h"
 #include "common/server/dir_lock.h"
 
 struct disk_file {
@@ -45,7 +46,8 @@ int bare_lock(const char *dir)
 
 static int open_file(struct disk *d, const char *name, uint64_t bytes UNUSED, struct disk_file **out)
 {
-	const struct disk_file f = {open_in(container_of(d, struct bare, disk)->dir, name)};
+	const struct bare *b = container_of(d, struct bare, disk);
+	const struct disk_file f = {open_in(disk_part_of(name) == DISK_DATA ? b->data_dir : b->dir, name)};
 
 	if (f.fd < 0 && (f.fd != -ENOENT || strcmp(name, "journal") != 0))
 		return f.fd;
@@ -198,6 +200,36 @@ static bool open_index(struct bare *b, char *why, size_t why_size)
 	return true;
 }
 
+/* `store` 0: any of this server. */
+static bool has_data_of(const struct bare *b, const char *dir, uint64_t store)
+{
+	struct data_label l;
+
+	return data_label_read(dir, &l) == 0 && l.cluster == b->cluster && l.server == b->server &&
+	       (!store || l.store == store);
+}
+
+/* If the index has lost its label, the server's id has to do: every page is verified anyway. */
+static bool find_data(struct bare *b, char *const *others, char *why, size_t why_size)
+{
+	struct data_label mark;
+	const int rc = data_label_read_mark(b->dir, &mark);
+	const char *found = rc == -ENOTDIR ? b->dir : NULL;
+
+	for (; !found && *others; others++)
+		found = has_data_of(b, *others, rc == 0 ? mark.store : 0) ? *others : NULL;
+	if (!found && rc == 0 && has_data_of(b, mark.data_directory, mark.store))
+		found = mark.data_directory;
+	if (!found && rc == 0) {
+		snprintf(why, why_size, "has only the journal and index of core server %" PRIu32 ": also name "
+		         "the directory with its data, which was last in %s, or leave this one out",
+		         b->server, mark.data_directory);
+		return false;
+	}
+	b->data_dir = mem_printf("%s", found ? found : b->dir);
+	return true;
+}
+
 static bool open_store(struct bare *b, char *why, size_t why_size)
 {
 	const struct store_config config = {.read_only = true, .now = now};
@@ -217,7 +249,7 @@ static bool open_store(struct bare *b, char *why, size_t why_size)
 	return true;
 }
 
-bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size)
+bool bare_open(struct bare *b, const char *dir, char *const *others, char *why, size_t why_size)
 {
 	bool good;
 
@@ -227,7 +259,8 @@ bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size)
 		return false;
 	}
 	bare_uses_index(dir);
-	good = open_index(b, why, why_size) && open_store(b, why, why_size);
+	good = open_index(b, why, why_size) && find_data(b, others, why, why_size) &&
+	       open_store(b, why, why_size);
 	bare_uses_index(NULL);
 	return good;
 }
@@ -238,6 +271,7 @@ void bare_close(struct bare *b)
 		store_close(b->store);
 	kv_close(b->kv);
 	notes_free(&b->notes);
+	mem_free(b->data_dir);
 	if (b->lock >= 0)
 		close(b->lock);
 }

@@ -96,6 +96,8 @@ static void print_sources(const struct rescue *r, FILE *f, const char *before)
 
 		fprintf(f, "%sdisk:     %s, of core server %" PRIu32 "\n", before, ctl_shown(b->dir),
 		        b->server);
+		if (strcmp(b->data_dir, b->dir) != 0)
+			fprintf(f, "%s          with its data in %s\n", before, ctl_shown(b->data_dir));
 		if (trouble)
 			fprintf(f, "%swarning:  it may lack data that was synced: %.*s\n", before,
 			        (int)strcspn(trouble, ";"), trouble);

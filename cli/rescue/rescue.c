@@ -18,6 +18,8 @@ static bool open_target(struct rescue *r)
 	for (unsigned i = 0; i <= r->disks; i++) {
 		const char *dir = i < r->disks ? r->disk[i].dir : r->image_given;
 
+		if (i < r->disks && target_would_be_in(to, r->disk[i].data_dir))
+			dir = r->disk[i].data_dir;
 		if (dir && target_would_be_in(to, dir))
 			return report_fail(r, "%s lies in %s, which must not be written to: use another disk",
 			                   ctl_shown(to), ctl_shown(dir));
@@ -63,7 +65,7 @@ static const char rescue_help[] =
 	"may be old, is incomplete or is missing. Names come from the newest image of the catalog on the\n"
 	"disks, or from --image: an image, or the directory of a stopped hint server. Exit code 1 unless\n"
 	"all is certain. Clones are written out whole. Snapshots are only listed; with --snapshots each\n"
-	"becomes a full copy.\n";
+	"becomes a full copy. Of a server with its data on another disk, name both directories.\n";
 
 const struct command command_rescue = {
 	.words = "rescue",

@@ -7,6 +7,7 @@
 
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
+#include "common/server/data_dir.h"
 
 #define UNPACKED_TIMES 8 /* LMDB's limit, as a multiple of the image; the file is sparse */
 #define UNPACKED_MIN ((uint64_t)64 << 20)
@@ -20,13 +21,35 @@ static bool open_disk(struct rescue *r, const char *dir)
 
 	if (isatty(STDERR_FILENO))
 		fprintf(stderr, "reading the index and the journal of %s\n", ctl_shown(dir));
-	if (!bare_open(b, dir, why, sizeof(why)))
+	if (!bare_open(b, dir, r->c->arguments, why, sizeof(why)))
 		return report_fail(r, "%s %s", ctl_shown(dir), why);
 	if (b->cluster != r->disk[0].cluster)
 		return report_fail(r, "%s is of cluster %" PRIu64 ", and %s of cluster %" PRIu64
 		                   ": rescue one at a time", ctl_shown(dir), b->cluster,
 		                   ctl_shown(r->disk[0].dir), r->disk[0].cluster);
 	return true;
+}
+
+static bool is_data_directory(const char *dir)
+{
+	struct data_label label;
+
+	return data_label_read(dir, &label) == 0;
+}
+
+/* False if `dir` has only data, and no disk has its index. */
+static bool check_paired(struct rescue *r, const char *dir)
+{
+	struct data_label label, used;
+
+	if (data_label_read(dir, &label) < 0)
+		return true;
+	for (const struct bare *b = r->disk; b < r->disk + r->disks; b++)
+		if (data_label_read(b->data_dir, &used) == 0 && used.store == label.store)
+			return true;
+	return report_fail(r, "%s has only the data of core server %" PRIu32 ", which is of no use without its "
+	                   "index: also name the directory with that, which was last in %s, or leave this "
+	                   "one out", ctl_shown(dir), label.server, ctl_shown(label.directory));
 }
 
 static int ascending(const void *a, const void *b)
@@ -129,12 +152,15 @@ bool sources_open(struct rescue *r)
 	r->disk = mem_new_array(n, sizeof(*r->disk));
 	r->choice.candidate = mem_new_array(n, sizeof(*r->choice.candidate));
 	for (unsigned i = 0; i < n; i++)
-		if (!open_disk(r, r->c->arguments[i]))
+		if (!is_data_directory(r->c->arguments[i]) && !open_disk(r, r->c->arguments[i]))
+			return false;
+	for (unsigned i = 0; i < n; i++)
+		if (!check_paired(r, r->c->arguments[i]))
 			return false;
 	if (r->image_given && !take_given_image(r, r->image_given))
 		return false;
 	r->newer_image = r->image;
-	for (unsigned i = 0; i < n; i++) {
+	for (unsigned i = 0; i < r->disks; i++) {
 		add_files(r, &r->disk[i]);
 		if (r->image_given)
 			find_image(&r->disk[i], &r->newer_path, &r->newer_image);

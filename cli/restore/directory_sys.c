@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
+#include "common/server/data_dir.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/rescue/bare.h"
 #include "cli/host/system.h"
@@ -65,10 +66,15 @@ static bool find_image(struct restore_source *s, const struct config *hint)
 {
 	struct catalog_image_reading r = {.cluster = hint->cluster};
 	char folder[RESTORE_PATH_BYTES];
+	struct data_label label;
 	char *path = catalog_image_find(&r, below(s->path, CATALOG_IMAGE_FOLDER, folder));
 
 	if (!path)
 		path = catalog_image_find(&r, s->path);
+	if (!path && data_label_read(s->path, &label) == 0)
+		return setup_fail("%s has only the data of core server %" PRIu32 ": its images of the catalog "
+		                  "lie beside its index, which was last in %s",
+		                  ctl_shown(s->path), label.server, ctl_shown(label.directory));
 	if (!path)
 		return setup_fail("%s has no catalog, and no sound image of cluster %" PRIu64,
 		                  ctl_shown(s->path), hint->cluster);
