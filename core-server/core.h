@@ -51,7 +51,8 @@ struct core {
 	nsec_t valid_until;   /* as the replica was told */
 	uint64_t complete_from;
 	uint64_t map_seen;    /* newest version of the cluster map that the catalog reported */
-	bool full, starved, lacks_level; /* as logged */
+	bool full, starved, lacks_level; /* as logged, ... */
+	enum disk_part full_part, starved_part, hanging_part; /* ... and of which disk */
 	bool last_checkpoint; /* it is waited for */
 	bool ready_to_close, closed;
 };

@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/disk/disk_uring.h"
 
 #define FULL_BELOW ((uint64_t)1 << 20)
 #define ROOM_AGAIN ((uint64_t)16 << 20)
@@ -23,10 +24,18 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 /* Logged once, and again when there is much more room: what comes back in small pieces is used up at once. */
 static void tell_full(struct core *c, const struct store_space *space)
 {
-	const char *dir = c->server.dir.path;
-	bool full = space->free < (c->full ? ROOM_AGAIN : FULL_BELOW);
+	const bool full = space->free < (c->full ? ROOM_AGAIN : FULL_BELOW);
+	const enum disk_part part = !full ? c->full_part : space->index_limits ? DISK_MAIN : DISK_DATA;
+	const bool news = full && (!c->full || part != c->full_part);
+	const char *dir = core_directory(c, part);
 
-	if (full && !c->full)
+	c->full_part = part;
+	if (news && part == DISK_MAIN)
+		log_warn("core.full", "no space for new data: the file system of %s has no room for more of "
+		         "the index, though that of %s has for data; reads, deletes and what was promised go "
+		         "on; free space beside the index, copy its directory to a larger disk, or delete "
+		         "files", dir, core_directory(c, DISK_DATA));
+	else if (news)
 		log_warn("core.full", "no space for new data in %s: its file system or its capacity is full; "
 		         "reads, deletes and what was promised go on; delete files, free space there, raise "
 		         "the capacity or add core servers", dir);
@@ -39,24 +48,33 @@ static void tell_starved(struct core *c)
 {
 	const bool starved = store_starved(c->store);
 
-	if (starved && !c->starved)
+	if (starved && !c->starved) {
+		c->starved_part = disk_uring_is_starved(c->disk, DISK_DATA) ? DISK_DATA : DISK_MAIN;
 		log_warn("core.starved", "the file system of %s is so full that it refuses all writes; reads "
 		         "go on, and so does the rest once it has room: remove other files or snapshots there, "
-		         "or raise its quota", c->server.dir.path);
-	else if (!starved && c->starved)
-		log_info("core.writes", "the file system of %s takes writes again", c->server.dir.path);
+		         "or raise its quota", core_directory(c, c->starved_part));
+	} else if (!starved && c->starved) {
+		log_info("core.writes", "the file system of %s takes writes again",
+		         core_directory(c, c->starved_part));
+	}
 	c->starved = starved;
 }
 
 static void tell_hanging(struct core *c, bool hangs)
 {
-	if (hangs && !c->hangs)
+	const bool files_hang = disk_oldest(c->disk, clock_boottime()) >= DISK_HANGS_AFTER;
+	const bool data_hangs = files_hang && disk_uring_is_late(c->disk, DISK_DATA);
+	const enum disk_part part = data_hangs ? DISK_DATA : DISK_MAIN;
+
+	if (hangs && (!c->hangs || part != c->hanging_part)) {
+		c->hanging_part = part;
 		log_warn("core.hangs",
 		         "the disk under %s has not completed an operation for %d s: check it, and the "
 		         "kernel's log",
-		         c->server.dir.path, (int)(DISK_HANGS_AFTER / NSEC_SEC));
-	else if (!hangs && c->hangs)
-		log_info("core.answers", "the disk under %s answers again", c->server.dir.path);
+		         core_directory(c, c->hanging_part), (int)(DISK_HANGS_AFTER / NSEC_SEC));
+	} else if (!hangs && c->hangs) {
+		log_info("core.answers", "the disk under %s answers again", core_directory(c, c->hanging_part));
+	}
 	c->hangs = hangs;
 }
 
@@ -80,6 +98,13 @@ static nsec_t longest_wait(struct core *c)
 	return MAX(files, index);
 }
 
+static uint8_t which_disk(const struct core *c, enum disk_part part)
+{
+	if (!c->server.config.data_directory[0])
+		return WHICH_DISK_ANY;
+	return part == DISK_DATA ? WHICH_DISK_DATA : WHICH_DISK_INDEX;
+}
+
 static void on_stats(void *ctx, struct msg_heartbeat *hb)
 {
 	struct core *c = ctx;
@@ -99,6 +124,8 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->disk_ms = (uint32_t)(longest_wait(c) / NSEC_MSEC);
 	if (!hb->starved)
 		tell_hanging(c, hb->disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER);
+	hb->free_disk = which_disk(c, space.index_limits ? DISK_MAIN : DISK_DATA);
+	hb->stuck_disk = which_disk(c, hb->starved ? c->starved_part : c->hanging_part);
 }
 
 /* Each message names the map version it goes by. The number is only repeated in heartbeats. */
@@ -192,8 +219,10 @@ void core_opened(struct core *c, int rc)
 	if (c->server.stopping)
 		return;
 	if (rc < 0) {
-		log_error("core.open", "cannot open the store in %s: %s", c->server.dir.path,
-		          store_why(c->store));
+		const char *data = c->server.config.data_directory;
+
+		log_error("core.open", "cannot open the store in %s%s%s: %s", c->server.dir.path,
+		          data[0] ? " and " : "", data, store_why(c->store));
 		if (rc == ERR_CORRUPT || rc == -EIO || rc == -ENOENT)
 			server_say_rebuild(&c->server);
 		server_stop(&c->server, EXIT_FAILED);
@@ -274,6 +303,20 @@ void core_stop(struct server *s)
 }
 
 /* --- ticks --- */
+static void tell_failed(const struct core *c)
+{
+	const char *data = c->server.config.data_directory;
+
+	if (data[0] && disk_uring_has_failed(c->disk, DISK_DATA))
+		log_error("core.disk", "out of service: the data disk, under %s, has failed: %s", data,
+		          store_why(c->store));
+	else if (data[0] && disk_uring_has_failed(c->disk, DISK_MAIN))
+		log_error("core.disk", "out of service: the index disk, under %s, has failed: %s",
+		          c->server.dir.path, store_why(c->store));
+	else
+		log_error("core.disk", "out of service: %s", store_why(c->store));
+}
+
 nsec_t core_tick(struct server *s, nsec_t now)
 {
 	struct core *c = (struct core *)s;
@@ -301,7 +344,7 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	store_set_beside(c->store, c->backups.stock.bytes);
 	due = MIN(due, replica_tick(c->replica, now));
 	if (replica_disk_failed(c->replica) || store_failed(c->store)) {
-		log_error("core.disk", "out of service: %s", store_why(c->store));
+		tell_failed(c);
 		server_say_rebuild(s);
 		server_stop(s, EXIT_FAILED);
 		return now;

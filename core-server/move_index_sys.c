@@ -171,9 +171,16 @@ static void get_text(int dir, const char *name, char out[IDENTITY_BYTES])
 		close(fd);
 }
 
-/* Zeros are written too: the journal has to have blocks that were written (disk_uring_fill()). */
-static int copy_bytes(int from, int to)
+/* With the blocks that the index holds in advance, behind its end. */
+static uint64_t bytes_taken(const struct stat *st)
 {
+	return MAX((uint64_t)st->st_size, (uint64_t)st->st_blocks * 512);
+}
+
+/* Zeros are written too: the journal has to have blocks that were written (disk_uring_fill()). */
+static int copy_bytes(int from, int to, const struct stat *st)
+{
+	const off_t ahead = (off_t)bytes_taken(st) - st->st_size;
 	char *buffer = mem_new(COPY_BYTES);
 	ssize_t n;
 	int rc = 0;
@@ -181,6 +188,8 @@ static int copy_bytes(int from, int to)
 	while (rc == 0 && (n = read(from, buffer, COPY_BYTES)) != 0)
 		rc = n < 0 ? -errno : write_all(to, buffer, (size_t)n);
 	mem_free(buffer);
+	if (rc == 0 && ahead >= COPY_BYTES && fallocate(to, FALLOC_FL_KEEP_SIZE, st->st_size, ahead) < 0)
+		rc = errno == EOPNOTSUPP ? 0 : -errno;
 	return rc;
 }
 
@@ -220,7 +229,7 @@ static int copy_tree(int dir, const char *name, void *ctx)
 	if (S_ISDIR(st.st_mode))
 		rc = for_each_name(from, copy_tree, &(struct copy_target){to, target->depth + 1});
 	else
-		rc = copy_bytes(from, to);
+		rc = copy_bytes(from, to, &st);
 	if (rc == 0)
 		rc = settle(to, &st);
 	close(to);
@@ -274,7 +283,7 @@ static int check_room(struct move *m)
 		              "%s lacks its journal or its index, so nothing was moved: rebuild "
 		              "the server with distcloud disk replace",
 		              m->old_path);
-	needed = (uint64_t)journal.st_size + (uint64_t)index.st_size;
+	needed = (uint64_t)journal.st_size + bytes_taken(&index);
 	left = fstatvfs(m->new, &fs) == 0 && fs.f_blocks ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
 	if (left < needed)
 		return REFUSE(m, -ENOSPC,

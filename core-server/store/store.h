@@ -282,6 +282,7 @@ struct store_space {
 	uint64_t coming;        /* replaced, and free with the next checkpoints */
 	uint64_t granted;       /* promised to peers, not used yet */
 	uint64_t reserve;
+	bool index_limits;      /* the index has a file system of its own, and `free` is less because of that */
 };
 void store_get_space(struct store *s, struct store_space *out);
 /* The most bytes that the store's format allows, but for a few pages: 16 TiB, or 128 TiB once it is large. */

@@ -100,7 +100,7 @@
 	  "stop it, mount the disk that replaced that one, and start it; if that disk is lost, mount an " \
 	  "empty one and run distcloud disk replace {id} on its machine") \
 	X(DISK_HANGS, "disk-hangs", ERROR, SERVER, \
-	  "the disk of {server} has not answered for {n} s", \
+	  "the disk of {server} has not answered for {n} s{other}", \
 	  "check that disk and the kernel's log there; if it stays so, leave it mounted, mount a new " \
 	  "disk on another directory and run distcloud disk replace {id} DIRECTORY on its machine") \
 	X(CORE_UNREACHABLE, "core-unreachable", CRITICAL, DATA, \
@@ -436,18 +436,22 @@
 	  "without systemd, let cron call this every minute: distcloud notify run") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
-	  "{server} is full", \
+	  "{server} is full{other}", \
 	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
 	X(DISK_STARVED, "disk-starved", CRITICAL, DATA, \
-	  "the file system of {server} is so full that it refuses all writes, also deletes", \
+	  "the file system of {server} is so full that it refuses all writes, also deletes{other}", \
 	  "remove other files or snapshots there, or raise its quota; the server then goes on by " \
 	  "itself") \
 	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
-	  "{server} has {n} % of its space left", \
+	  "{server} has {n} % of its space left{other}", \
 	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
 	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
-	  "{server} has {n} % of its space left", \
+	  "{server} has {n} % of its space left{other}", \
 	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
+	X(INDEX_SPACE_LOW, "index-space-low", WARNING, NOTHING, \
+	  "{server} cannot use all of its data disk, since the disk with its index is too full", \
+	  "remove other files from the disk with its journal and index; or stop it, copy that " \
+	  "directory to a larger SSD with cp -a, and mount that in its place") \
 	X(PROJECT_FULL, "project-full", WARNING, NOTHING, \
 	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC", \
 	  "delete files, or raise it with distcloud project set {name} --{other}") \

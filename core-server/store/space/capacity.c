@@ -82,6 +82,7 @@ uint64_t space_spare(const struct store *s)
  * A promise must find its place in the index too: page tables, block and file records, half empty
  * pages of the tree. Files of one page take the most: 494 bytes each in LMDB. */
 #define INDEX_SHARE 8u /* bytes of data per byte of index, at worst */
+#define INDEX_SHARE_USUAL 100u /* ... and with large files, snapshots and scattered writes */
 #define INDEX_USABLE(total) ((total) - (total) / 10) /* of its bound: deletes and checkpoints need the rest */
 
 /* What it holds, and what it can still get. What it holds where nothing is reserved may be gone. */
@@ -148,6 +149,21 @@ bool space_index_spares(const struct store *s, uint64_t pages)
 	return s->disk->data_apart || index_can_have(s) >= need + pages * PAGE_BYTES;
 }
 
+/* On one file system a full index means a full data file, which stops repairs and other writes without a
+ * promise. Apart, only this does. It holds their room first, since other servers fill the same SSD. */
+bool space_index_takes(struct store *s, uint64_t pages, bool privileged)
+{
+	uint64_t need;
+
+	if (!s->disk->data_apart)
+		return true;
+	need = space_index_need(s, pages * PAGE_BYTES);
+	if (index_can_have(s) < need - (privileged ? INDEX_SLACK / 4 : 0))
+		return false;
+	(void)grow_index_start(s, need);
+	return kv_held(s->kv) >= need - INDEX_SLACK / 4;
+}
+
 /* --- the public side --- */
 
 void store_set_beside(struct store *s, uint64_t bytes)
@@ -163,7 +179,8 @@ static uint64_t taken_beside(const struct store *s)
 	return s->space.beside - MIN(s->space.beside, unusable);
 }
 
-void store_get_space(struct store *s, struct store_space *out)
+/* `index_allows`: bytes of new data for which the index has room. */
+static void get_space(struct store *s, uint64_t index_allows, struct store_space *out)
 {
 	const struct space *sp = &s->space;
 	const uint64_t unusable = taken_beside(s) + pages_without_room(s);
@@ -173,9 +190,28 @@ void store_get_space(struct store *s, struct store_space *out)
 	out->reserve = space_kept_back(s) * PAGE_BYTES;
 	out->granted = sp->granted;
 	out->free = left > out->reserve + sp->granted ? left - out->reserve - sp->granted : 0;
-	out->free = MIN(out->free, space_index_allows(s, index_can_have(s)));
 	out->coming = (sp->superseded + sp->cutting + sp->next.pages + sp->cut.pages + sp->limbo.pages +
 	               sp->holes.going.pages) * PAGE_BYTES;
+	out->index_limits = s->disk->data_apart && index_allows < out->free;
+	out->free = MIN(out->free, index_allows);
+	if (s->disk->data_apart)
+		out->coming = MIN(out->coming, index_allows - out->free);
 	if (store_starved(s))
 		out->free = out->coming = 0;
+}
+
+void space_get_certain(struct store *s, struct store_space *out)
+{
+	get_space(s, space_index_allows(s, index_can_have(s)), out);
+}
+
+/* By the worst case, an empty disk beside an SSD of the usual size would look nearly full. Both figures reach 0
+ * together. */
+void store_get_space(struct store *s, struct store_space *out)
+{
+	uint64_t allows = space_index_allows(s, index_can_have(s));
+
+	if (s->disk->data_apart && allows < UINT64_MAX / INDEX_SHARE_USUAL)
+		allows = allows / INDEX_SHARE * INDEX_SHARE_USUAL;
+	get_space(s, allows, out);
 }

@@ -110,6 +110,8 @@ bool space_reserve(struct store *s, uint64_t pages, bool privileged, uint64_t gr
 
 	if (!pages)
 		return true;
+	if (pages > own_pages && !space_index_takes(s, pages - own_pages, privileged))
+		return false;
 	if (!privileged && pages > own_pages)
 		kept += space_kept_back(s);
 	if (space_pages_left(s) < pages + kept || grow_data_start(s, pages) || !grow_data(s, pages))
@@ -149,7 +151,7 @@ bool store_grow_for(struct store *s, uint64_t want)
 
 	if (s->failed || store_starved(s))
 		return false;
-	store_get_space(s, &now);
+	space_get_certain(s, &now);
 	if (now.free < want && store_growing(s))
 		return true; /* what the file system has given already is not counted yet */
 	give = MIN(want, now.free);
@@ -164,7 +166,7 @@ uint64_t space_grant(struct store *s, uint64_t want)
 
 	if (s->failed || store_starved(s))
 		return 0;
-	store_get_space(s, &now);
+	space_get_certain(s, &now);
 	give = MIN(want, now.free);
 	if (!grow_index(s, space_index_need(s, give)))
 		give = MIN(give, space_index_allows(s, kv_held(s->kv)));

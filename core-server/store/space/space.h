@@ -86,6 +86,10 @@ bool space_index_spares(const struct store *s, uint64_t pages);
 uint64_t space_index_need(const struct store *s, uint64_t more);
 /* Bytes that could still be promised if the index held so much. */
 uint64_t space_index_allows(const struct store *s, uint64_t held);
+/* Whether the index has room for `pages` that were not promised. False: not now; it may be growing. */
+bool space_index_takes(struct store *s, uint64_t pages, bool privileged);
+/* As store_get_space(), but all of `free` can be promised, however it is written. */
+void space_get_certain(struct store *s, struct store_space *out);
 bool space_index_full(const struct store *s); /* it takes no new data */
 
 /* --- reuse.c --- */

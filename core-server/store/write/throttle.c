@@ -3,13 +3,16 @@
  *
  * - Order. Admission and journal are fair queues, with a flow for each file.
  * - A window. What the disk has been given cannot be overtaken, and a sync waits for all of it. So only so
- *   much bulk is on its way that a commit takes a few times as long as on the idle disk.
+ *   much bulk is on its way that a commit takes a few times as long as on the idle disk. If the data is apart,
+ *   the journal's disk tells nothing of the queue before the data's, in which reads wait (trap D3). Large data
+ *   is then timed by itself, from its admission until it is durable.
  * - Kept room. Memory and journal are free again only when a checkpoint ends, which may take seconds. Bulk
  *   leaves an eighth of both. A file can take no more of that than it leaves to others. */
 #include "core-server/store/state.h"
 
 #define LITTLE_SHARE 8u                /* of config.window_bytes */
 #define COMMIT_TIMES 8                 /* a commit beside bulk may take so many idle ones, ... */
+#define DATA_TIMES 3                   /* (large data that is apart: so many of its own) */
 #define COMMIT_MORE (5 * NSEC_MSEC)    /* ... and this */
 #define ALONE_TIMES 4                  /* so many times that if nobody has waited beside bulk ... */
 #define ALONE_AFTER (10 * NSEC_SEC)    /* ... for so long */
@@ -130,6 +133,8 @@ bool room_admit(struct op *op)
 		return false;
 	}
 	op->room.lane = lane;
+	if (s->disk->data_apart)
+		op->room.admitted_at = s->config.now(s->config.ctx);
 	s->writes.room.flying[lane] += op->cost;
 	return true;
 }
@@ -169,17 +174,46 @@ static bool batch_has_bulk(const struct store *s)
 	return false;
 }
 
+/* How long the batch's oldest large data has been on its way. */
+static nsec_t data_took(const struct store *s)
+{
+	const nsec_t now = s->config.now(s->config.ctx);
+	const struct op *op;
+	nsec_t oldest = now;
+
+	DL_FOREACH(s->writes.batch.ops, op)
+		if (op->writes)
+			oldest = MIN(oldest, op->room.admitted_at);
+	return now - oldest;
+}
+
+/* The data's disk counts as idle with the narrowest window, and only then may it turn out to be slower. */
+static void time_data(struct store *s, nsec_t took)
+{
+	struct room *r = &s->writes.room;
+	const bool narrowest = r->window <= (r->alone ? s->config.window_bytes : s->config.window_bytes / 2);
+
+	r->idle_data = r->idle_data ? MIN(took, r->idle_data + (narrowest ? r->idle_data / 8 : 0)) : took;
+}
+
 void room_time_commit(struct store *s, nsec_t took)
 {
 	struct room *r = &s->writes.room;
+	const bool apart = s->disk->data_apart && s->writes.batch.data;
 	nsec_t aim = COMMIT_TIMES * r->idle_commit + COMMIT_MORE;
 	uint64_t window = window_of(s, LANE_BULK);
 
+	if (apart) {
+		took = data_took(s);
+		time_data(s, took);
+		aim = DATA_TIMES * r->idle_data + COMMIT_MORE;
+	}
 	r->alone = alone(s);
 	if (r->alone)
 		aim *= ALONE_TIMES;
 	if (!r->flying[LANE_BULK]) {
-		if (r->flying[LANE_WAITED] <= SMALL_RECORD) /* one slow commit says little, a fast one much */
+		/* One slow commit says little, a fast one much. */
+		if (r->flying[LANE_WAITED] <= SMALL_RECORD && !apart)
 			r->idle_commit = r->idle_commit ? MIN(took, r->idle_commit + r->idle_commit / 8) : took;
 	} else if (took > aim) {
 		r->window = MAX(window / 2, window * (uint64_t)aim / (uint64_t)took);

@@ -14,6 +14,7 @@ struct op_room {
 	bool little;               /* its file had little outstanding */
 	bool counted;              /* in file_room.outstanding */
 	enum lane lane;            /* since it was admitted */
+	nsec_t admitted_at;        /* only if the data is apart */
 };
 
 struct file_room {
@@ -29,6 +30,7 @@ struct room {
 	bool window_full;          /* bulk had to wait for that since the window last grew */
 	bool memory_full;          /* a change waits for memory */
 	nsec_t idle_commit;        /* how long a small record takes without bulk data beside it */
+	nsec_t idle_data;          /* the same of large data, from admission on, if the data is apart */
 	nsec_t shared_until;       /* somebody has waited for a change beside bulk */
 };
 

@@ -16,6 +16,8 @@ const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES
 const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
 
 /* --- health_data.c --- */
+/* What follows the text of a problem to name an enum which_disk; "" for a server with one disk. */
+const char *health_which_disk(unsigned which);
 /* Space, sites and files; sets `files_crowded`. */
 void health_judge_data(struct hint *h, struct cluster_status *status, unsigned files_max);
 

@@ -45,13 +45,17 @@ class FileSystem:
     def remove(self):
         subprocess.run(["umount", "-l", self.mount], stderr=subprocess.DEVNULL)
 
-    def cut_power(self):
-        """The device ends at once, so all is lost that the kernel had not sent to it. Then it is mounted again."""
+    def fail(self):
+        """The device ends at once, so all is lost that the kernel had not sent to it."""
         with open(self.device, "rb") as device:
             info = bytearray(LOOP_INFO_BYTES)
             fcntl.ioctl(device, LOOP_GET_STATUS64, info)
             struct.pack_into("=Q", info, LOOP_OFFSET_AT, self.mib * MIB)
             fcntl.ioctl(device, LOOP_SET_STATUS64, info)
+
+    def cut_power(self):
+        """It fails, and is mounted again."""
+        self.fail()
         run(["umount", self.mount])
         self.attach()
 

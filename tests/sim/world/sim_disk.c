@@ -20,6 +20,7 @@
  * Unreadable page. Reads that touch it give -EIO until it is written.
  * Bit rot. A bit of a page flips, as read and on the medium.
  * Full. Files grow within the size of the file system; past it resize gives -ENOSPC.
+ * Two disks. The data files may lie on a second one, which fills and takes its time by itself.
  * Discarded pages are the file system's again: a write there gives -ENOSPC.
  * Starved. Nothing grows, and every write gives -ENOSPC or -EDQUOT, perhaps after its first pages.
  * Wipe, rollback. Between two stores: an empty disk, or the medium as it was at a snapshot.
@@ -82,18 +83,25 @@ struct sim_io {
 	struct sim_io *prev, *next;
 };
 
+/* What each of two disks has by itself. */
+struct device {
+	uint64_t bytes;
+	nsec_t busy_until;
+	const struct disk_file *head_file; /* where the last request ended */
+	uint64_t head;
+};
+
 struct sim_disk {
 	struct disk base;
 	struct sim_disk_env env;
 	struct sim_disk_faults faults;
+	struct sim_disk_faults data_timing;
+	bool has_data_timing;
 	struct random random;
-	uint64_t bytes;
+	struct device device[DISK_PARTS];
 	uint64_t tickets;
 	uint64_t ops;
 	uint64_t bytes_read;
-	nsec_t busy_until;
-	const struct disk_file *head_file; /* where the last request ended */
-	uint64_t head;
 	struct disk_file files[FILES_MAX];
 	struct sim_write *log;      /* unsynced writes, in order of submission */
 	struct sim_io *ios;
@@ -227,28 +235,42 @@ static void write_free(struct sim_disk *d, struct sim_write *w)
 }
 
 /* --- files --- */
-static uint64_t used_bytes(const struct sim_disk *d)
+static enum disk_part part_of(const struct disk_file *f)
+{
+	return f->disk->base.data_apart ? disk_part_of(f->name) : DISK_MAIN;
+}
+
+static uint64_t used_bytes(const struct sim_disk *d, enum disk_part part)
 {
 	uint64_t n = 0;
 
-	for (unsigned i = 0; i < FILES_MAX; i++)
-		n += d->files[i].used ? d->files[i].bytes - d->files[i].absent_pages * PAGE_BYTES : 0;
+	for (const struct disk_file *f = d->files; f < d->files + FILES_MAX; f++)
+		n += f->used && part_of(f) == part ? f->bytes - f->absent_pages * PAGE_BYTES : 0;
 	return n;
+}
+
+static uint64_t free_bytes(const struct sim_disk *d, enum disk_part part)
+{
+	const uint64_t used = used_bytes(d, part), bytes = d->device[part].bytes;
+
+	return bytes > used && !d->starved ? bytes - used : 0;
 }
 
 static uint64_t sim_free_bytes(struct disk *base)
 {
-	struct sim_disk *d = self(base);
-	uint64_t used = used_bytes(d);
+	return free_bytes(self(base), DISK_MAIN);
+}
 
-	return d->bytes > used && !d->starved ? d->bytes - used : 0;
+static uint64_t sim_data_free_bytes(struct disk *base)
+{
+	return free_bytes(self(base), DISK_DATA);
 }
 
 static int sim_resize(struct disk_file *f, uint64_t bytes)
 {
 	if (bytes <= f->bytes)
 		return 0;
-	if (bytes - f->bytes > sim_free_bytes(&f->disk->base))
+	if (bytes - f->bytes > free_bytes(f->disk, part_of(f)))
 		return -ENOSPC;
 	f->bytes = bytes;
 	pages_resize(&f->seen, DIV_UP(bytes, PAGE_BYTES));
@@ -275,7 +297,7 @@ static int sim_allocate(struct disk_file *f, const struct disk_range *v, unsigne
 	for (unsigned i = 0; i < n; i++)
 		for (uint64_t p = v[i].off / PAGE_BYTES; p < (v[i].off + v[i].len) / PAGE_BYTES; p++)
 			bytes += f->absent.v[p] ? PAGE_BYTES : 0;
-	if (bytes > sim_free_bytes(&f->disk->base))
+	if (bytes > free_bytes(f->disk, part_of(f)))
 		return -ENOSPC;
 	for (unsigned i = 0; i < n; i++)
 		set_absent(f, v[i].off, v[i].len, false);
@@ -553,29 +575,35 @@ static nsec_t or_default(nsec_t v, nsec_t d)
 	return v ? v : d;
 }
 
-static nsec_t sync_latency(struct sim_disk *d)
+static const struct sim_disk_faults *timing_of(const struct sim_disk *d, const struct disk_req *r)
 {
-	const struct sim_disk_faults *f = &d->faults;
+	const bool own = r->op != DISK_NOP && d->has_data_timing && part_of(r->file) == DISK_DATA;
 
+	return own ? &d->data_timing : &d->faults;
+}
+
+static nsec_t sync_latency(struct sim_disk *d, const struct sim_disk_faults *f)
+{
 	return chance(d, f->slow_sync_permille) ? f->slow_sync_ns : or_default(f->sync_ns, 60000);
 }
 
 static nsec_t seek(struct sim_disk *d, const struct disk_req *r)
 {
-	const struct sim_disk_faults *f = &d->faults;
-	const bool ahead = r->file == d->head_file && r->off >= d->head && r->off - d->head <= GAP_MAX;
-	const nsec_t passing = ahead ? (nsec_t)(r->off - d->head) * or_default(f->byte_ps, 1000) / 1000 : 0;
+	const struct sim_disk_faults *f = timing_of(d, r);
+	struct device *v = &d->device[part_of(r->file)];
+	const bool ahead = r->file == v->head_file && r->off >= v->head && r->off - v->head <= GAP_MAX;
+	const nsec_t passing = ahead ? (nsec_t)(r->off - v->head) * or_default(f->byte_ps, 1000) / 1000 : 0;
 
 	if (!f->seek_ns || r->op == DISK_SYNC)
 		return 0;
-	d->head_file = r->file;
-	d->head = r->off + r->len;
+	v->head_file = r->file;
+	v->head = r->off + r->len;
 	return ahead ? passing : f->seek_ns;
 }
 
 static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 {
-	const struct sim_disk_faults *f = &d->faults;
+	const struct sim_disk_faults *f = timing_of(d, r);
 	nsec_t ns = 0;
 
 	switch (r->op) {
@@ -583,14 +611,14 @@ static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 		ns = or_default(f->read_ns, 80000);
 		break;
 	case DISK_WRITE:
-		ns = or_default(f->write_ns, 20000) + (r->durable ? sync_latency(d) : 0);
+		ns = or_default(f->write_ns, 20000) + (r->durable ? sync_latency(d, f) : 0);
 		break;
 	case DISK_SYNC:
-		ns = sync_latency(d);
+		ns = sync_latency(d, f);
 		break;
 	case DISK_RESIZE:
 	case DISK_ALLOCATE:
-		return sync_latency(d);
+		return sync_latency(d, f);
 	case DISK_DISCARD:
 	case DISK_NOP:
 		return 0;
@@ -604,11 +632,16 @@ static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 /* With `serial`: how long the request waits for those before it. */
 static nsec_t queued(struct sim_disk *d, const struct disk_req *r, nsec_t takes)
 {
-	nsec_t now = d->env.now(d->env.ctx), wait = MAX(d->busy_until - now, 0);
+	const struct sim_disk_faults *f = timing_of(d, r);
+	const nsec_t now = d->env.now(d->env.ctx);
+	struct device *v;
+	nsec_t wait;
 
-	if (!d->faults.serial || r->op == DISK_NOP)
+	if (!f->serial || r->op == DISK_NOP || (r->op == DISK_SYNC && f->syncs_overtake))
 		return 0;
-	d->busy_until = now + wait + takes;
+	v = &d->device[part_of(r->file)];
+	wait = MAX(v->busy_until - now, 0);
+	v->busy_until = now + wait + takes;
 	return wait;
 }
 
@@ -781,12 +814,27 @@ void sim_disk_fail_all(struct disk *d, bool on)
 
 uint64_t sim_disk_used(const struct disk *base)
 {
-	return used_bytes(container_of(base, const struct sim_disk, base));
+	const struct sim_disk *d = container_of(base, const struct sim_disk, base);
+
+	return used_bytes(d, DISK_MAIN) + used_bytes(d, DISK_DATA);
 }
 
 void sim_disk_set_bytes(struct disk *d, uint64_t bytes)
 {
-	self(d)->bytes = bytes;
+	self(d)->device[DISK_MAIN].bytes = bytes;
+}
+
+void sim_disk_set_data_bytes(struct disk *d, uint64_t bytes)
+{
+	d->data_apart = true;
+	self(d)->device[DISK_DATA].bytes = bytes;
+}
+
+void sim_disk_set_data_timing(struct disk *d, const struct sim_disk_faults *f)
+{
+	CHECK(d->data_apart);
+	self(d)->data_timing = *f;
+	self(d)->has_data_timing = true;
 }
 
 void sim_disk_starve(struct disk *d, bool on)
@@ -879,6 +927,7 @@ static const struct disk_ops ops = {
 	.close_file = sim_close_file,
 	.submit = sim_submit,
 	.free_bytes = sim_free_bytes,
+	.data_free_bytes = sim_data_free_bytes,
 	.abandon = sim_abandon,
 };
 
@@ -888,7 +937,7 @@ struct disk *sim_disk_new(uint64_t seed, uint64_t bytes, const struct sim_disk_e
 
 	d->base.ops = &ops;
 	d->env = *env;
-	d->bytes = bytes;
+	d->device[DISK_MAIN].bytes = bytes;
 	random_seed(&d->random, seed);
 	return &d->base;
 }

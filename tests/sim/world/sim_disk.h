@@ -19,6 +19,7 @@ struct sim_disk_faults {
 	nsec_t read_ns, write_ns, sync_ns;  /* base latencies; 0: 80 us, 20 us, 60 us */
 	nsec_t byte_ps;                     /* per byte, picoseconds; 0: 1000 (1 GB/s) */
 	bool serial;                        /* one request at a time, in the order of arrival */
+	bool syncs_overtake;                /* with it: but syncs wait for nothing */
 	nsec_t seek_ns;                     /* with it: unless a request begins where the last ended */
 	unsigned jitter_percent;            /* of the latency, uniform */
 	unsigned slow_sync_permille;        /* syncs that take slow_sync_ns */
@@ -62,6 +63,12 @@ void sim_disk_fail_next_write(struct disk *d); /* -EIO; some of it may be there 
 void sim_disk_fail_all(struct disk *d, bool on); /* every request gives -EIO */
 uint64_t sim_disk_used(const struct disk *d);  /* bytes of its files */
 void sim_disk_set_bytes(struct disk *d, uint64_t bytes); /* size of the file system: full when used */
+/* From now on the files of DISK_DATA lie on a second disk of that size, with its own queue and head. It may be
+ * called again, for another size. sim_disk_set_bytes() is then of the first disk alone. A power cut
+ * is of both. */
+void sim_disk_set_data_bytes(struct disk *d, uint64_t bytes);
+/* Latencies of the second disk, if they differ; its other faults are those of the first. */
+void sim_disk_set_data_timing(struct disk *d, const struct sim_disk_faults *f);
 /* Somebody else has filled a file system that copies on write, or has made room again. */
 void sim_disk_starve(struct disk *d, bool on);
 /* Calls starve(ctx) just before the n-th write or sync from now is answered (0: never). */

@@ -696,6 +696,34 @@ static void make_room(struct trial *t)
 		fail(t, "it does not notice that there is room", NULL, 0);
 }
 
+/* --- two disks --- */
+#define INDEX_RESERVE ((uint64_t)16 << 20) /* the store takes no new data unless its index can have so much */
+
+/* The simulated index does not lie on the simulated disk, so both are told what is left. */
+static void fill_or_empty(struct trial *t)
+{
+	const uint32_t which = below(t, 4);
+	const uint64_t left = which & 1 ? INDEX_RESERVE - (8 << 10) + below(t, 64 << 10) : 4 * INDEX_RESERVE;
+
+	sim_disk_set_bytes(t->g.disk, 0);
+	sim_kv_fill(&t->g.index, left);
+	CHECK(kv_hold(t->g.index.below, left) == 0);
+	sim_disk_set_data_bytes(t->g.disk, which & 2 ? 400 << 10 : 64 << 20);
+}
+
+static void check_two_disks(struct trial *t)
+{
+	struct store_space space;
+
+	if (store_failed(t->g.store) && !t->o->sync_fails)
+		fail(t, "a full disk has ended the store", NULL, 0);
+	store_get_space(t->g.store, &space);
+	crash_counts.index_full += !space.free && space.index_limits;
+	crash_counts.data_full += !space.free && !space.index_limits;
+	if (below(t, 25) == 0)
+		fill_or_empty(t);
+}
+
 static int open_starved(struct trial *t)
 {
 	rig_open_begin(&t->g);
@@ -786,6 +814,8 @@ static void round_of(struct trial *t, unsigned round)
 			rig_sleep(&t->g, (nsec_t)random_below(&t->r, 100) * NSEC_MSEC);
 		if (t->o->starves && !t->g.stopped)
 			check_starved(t);
+		if (t->o->two_disks && !t->g.stopped)
+			check_two_disks(t);
 		if ((t->disk_starves || t->index_starves) && !t->g.stopped && below(t, 40) == 0)
 			make_room(t);
 	}
@@ -825,6 +855,11 @@ static void setup(struct trial *t)
 	f.tear_bytes = random_below(&t->r, 2) ? 512 : 4096;
 	rig_init(&t->g, random_u64(&t->r), t->o->full_disk ? 1500 << 10 : 64 << 20, &c);
 	sim_disk_set_faults(t->g.disk, &f);
+	if (t->o->two_disks) {
+		fill_or_empty(t);
+		f.write_ns = f.sync_ns = (nsec_t)random_below(&t->r, 2 * NSEC_MSEC);
+		sim_disk_set_data_timing(t->g.disk, &f);
+	}
 	t->work = mem_new(BLOCK_BYTES_MAX);
 	t->got = mem_new(BLOCK_BYTES_MAX);
 	for (unsigned i = 0; i < FILES * BLOCKS; i++) {

@@ -8,6 +8,7 @@ struct crash_options {
 	unsigned bug;         /* enum store_bug; 0: none */
 	unsigned rounds;      /* power cuts */
 	bool full_disk;       /* a disk so small that writes meet ENOSPC */
+	bool two_disks;       /* the data is apart, and others fill and empty each of the two disks */
 	bool sync_fails;
 	bool starves;         /* the file system refuses writes at times, and failing syncs lack space */
 	uint64_t starve_at;   /* ... first at this write or sync of the first round; 0: at any */
@@ -23,6 +24,7 @@ const char *crash_run(const struct crash_options *o);
 struct crash_counts {
 	unsigned starved, opened_starved;
 	unsigned further;     /* pages that the index had in further data files */
+	unsigned index_full, data_full; /* steps in which only that one of two disks was */
 	bool cut_at;          /* the first round has come as far as crash_at */
 	unsigned compared, refused, pruned, mended; /* blocks of snapshots */
 };

@@ -1,5 +1,6 @@
-/* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve] [snapshots] [large]]: runs seeds; prints those
- * that break a promise. BUG is a position in enum store_bug, from 1, for store_crash_with_bugs; 0: none. */
+/* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve] [snapshots] [large] [two]]: runs seeds; prints
+ * those that break a promise. BUG is a position in enum store_bug, from 1, for store_crash_with_bugs;
+ * 0: none. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,7 @@ int main(int argc, char **argv)
 		o.sync_fails = o.sync_fails || strcmp(argv[i], "sync") == 0;
 		o.starves = o.starves || strcmp(argv[i], "starve") == 0;
 		o.large = o.large || strcmp(argv[i], "large") == 0;
+		o.two_disks = o.two_disks || strcmp(argv[i], "two") == 0;
 		o.rot = o.rot || strcmp(argv[i], "rot") == 0;
 		o.snapshots = o.snapshots || strcmp(argv[i], "snapshots") == 0;
 	}

@@ -35,6 +35,22 @@ Test(store_crash, keeps_its_promises_on_a_full_disk)
 	cr_assert_eq(broken(10001, 200, (struct crash_options){.rounds = 4, .full_disk = true}), 0);
 }
 
+/* Trap D2. */
+Test(store_crash, keeps_its_promises_on_two_disks_that_fill_separately)
+{
+	unsigned index_full = 0, data_full = 0;
+
+	for (uint64_t seed = 70001; seed <= 70120; seed++) {
+		const struct crash_options o = {.rounds = 4, .two_disks = true, .large = seed % 3 == 0,
+		                                .snapshots = seed % 4 == 0, .sync_fails = seed % 5 == 0};
+
+		cr_assert_eq(broken(seed, 1, o), 0);
+		index_full += crash_counts.index_full;
+		data_full += crash_counts.data_full;
+	}
+	cr_assert(index_full > 500 && data_full > 100, "%u %u", index_full, data_full);
+}
+
 Test(store_crash, keeps_its_promises_when_syncs_fail)
 {
 	cr_assert_eq(broken(20001, 200, (struct crash_options){.rounds = 4, .sync_fails = true}), 0);
@@ -190,6 +206,13 @@ Test(store_crash, finds_a_commit_without_its_data, PLANTS)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bug = STORE_BUG_NO_DATA_SYNC}),
 	             0);
+}
+
+Test(store_crash, finds_a_commit_without_its_data_on_the_second_disk, PLANTS)
+{
+	const struct crash_options o = {.rounds = 4, .two_disks = true, .bug = STORE_BUG_NO_DATA_SYNC};
+
+	cr_assert_gt(broken(1, 20, o), 0);
 }
 
 /* A checkpoint's last commit takes a while: until then the journal is what a crash leaves. Replay

@@ -503,3 +503,45 @@ Test(store_order, files_grow_in_the_background)
 	cr_assert_gt(kv_held(rig.kv), held);
 	cr_assert_eq(holds, 0);
 }
+
+/* Trap D3. The journal's disk is fast, and the data's takes 100 MB a second. */
+static void start_apart(nsec_t sync_ns)
+{
+	struct sim_disk_faults spinning = slow;
+
+	spinning.sync_ns = sync_ns;
+	spinning.syncs_overtake = !sync_ns;
+	start_with(&sizes, &(struct sim_disk_faults){0});
+	sim_disk_set_data_bytes(rig.disk, 512 * MIB);
+	sim_disk_set_data_timing(rig.disk, &spinning);
+	fill(1);
+	(void)guest(false, 0, 1);
+}
+
+/* With the smallest window it would write 10 MB a second. */
+Test(store_order, a_data_disk_is_kept_busy_though_the_journal_is_far_faster)
+{
+	struct load repair = {.file = 2, .len = BLOCK_BYTES, .depth = 48, .background = true};
+	uint64_t before;
+
+	start_apart(20 * MS);
+	start(&repair);
+	(void)guest(true, 10 * MS, 1500 * MS);
+	before = repair.answered;
+	AT_MOST(guest(true, 10 * MS, 1000 * MS), 90);
+	cr_assert_geq((repair.answered - before) * BLOCK_BYTES, 25 * MIB, "%" PRIu64, repair.answered - before);
+	finish(&repair);
+}
+
+/* The repair has 120 ms of work outstanding, and no sync waits for it, as behind a controller's cache. */
+Test(store_order, a_read_does_not_wait_behind_a_repair_on_the_data_disk)
+{
+	struct load repair = {.file = 2, .len = BLOCK_BYTES, .depth = 48, .background = true};
+
+	start_apart(0);
+	start(&repair);
+	(void)guest(true, 10 * MS, 1500 * MS);
+	AT_MOST(guest(true, 10 * MS, 1000 * MS), 20);
+	cr_assert_geq(repair.answered, 600, "%" PRIu64, repair.answered);
+	finish(&repair);
+}

@@ -506,3 +506,58 @@ Test(store_space, ends_if_the_index_is_at_its_bound_and_goes_on_with_a_higher_on
 	remove_index(dir);
 	mem_free(dir);
 }
+
+/* --- trap D2: the data is apart --- */
+
+#define MIB ((uint64_t)1 << 20)
+
+/* The simulated index lies on no disk, so it holds all that it may have. */
+static void open_apart(uint64_t index_left, uint64_t data_bytes)
+{
+	rig_fini(&rig);
+	rig_init(&rig, 1, 64 * MIB, &config);
+	sim_disk_set_data_bytes(rig.disk, data_bytes);
+	sim_disk_set_bytes(rig.disk, 0);
+	sim_kv_fill(&rig.index, index_left);
+	cr_assert_eq(kv_hold(rig.index.below, index_left), 0);
+	cr_assert_eq(rig_open(&rig), 0);
+}
+
+Test(store_space, has_all_of_its_data_disk_if_the_index_has_two_percent)
+{
+	struct store_space sp;
+
+	open_apart(80 * MIB, 4000 * MIB);
+	store_get_space(rig.store, &sp);
+	cr_assert_eq(sp.total, 4000 * MIB);
+	cr_assert_eq(sp.free, sp.total - sp.reserve);
+	cr_assert_not(sp.index_limits);
+	cr_assert_eq(store_grant(rig.store, MIB), MIB);
+}
+
+/* Writes without a promise, as those of a repair. */
+Test(store_space, stops_before_its_index_is_full_though_its_data_disk_is_not)
+{
+	struct store_req del = {.op = STORE_DELETE, .file = FILE};
+	struct store_req promised = {.op = STORE_WRITE, .file = FILE + 2, .block_shift = 16, .len = 65536,
+	                             .version = {1, 1}, .seal = 1, .grant_bytes = 65536};
+	struct store_space sp;
+	unsigned n = 0;
+	int rc = 0;
+
+	open_apart(16 * MIB + 32768, 64 * MIB);
+	cr_assert_eq(store_grant(rig.store, 65536), 65536);
+	for (; rc == 0 && n < 1000; n++) {
+		rc = rig_write_sync(&rig, FILE, n, 0, page, 65536, n + 1);
+		cr_assert_eq(rig_checkpoint(&rig), 0);
+	}
+	cr_assert(rc == -ENOSPC && n > 10, "%d after %u", rc, n);
+	store_get_space(rig.store, &sp);
+	cr_assert(sp.index_limits && sp.free < 16 * 65536, "%" PRIu64, sp.free);
+	promised.data = (struct slice){rig_data(page, 65536), 0, 65536};
+	cr_assert_eq(rig_do(&rig, &promised), 0);
+	iobuf_put(promised.data.buf);
+	cr_assert_eq(rig_do(&rig, &del), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert_eq(rig_write_sync(&rig, FILE + 1, 0, 0, page, 65536, 1), 0);
+}

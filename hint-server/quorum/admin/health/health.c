@@ -164,9 +164,11 @@ static void judge_server(struct hint *h, const struct catalog_server *s, struct 
 	if (!is_well(h, s)) {
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
 	} else if (sess->stats.starved) {
-		PROBLEM_ADD(status, DISK_STARVED, .server = s->id);
+		PROBLEM_ADD(status, DISK_STARVED, .server = s->id,
+		            .other = health_which_disk(sess->stats.stuck_disk));
 	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {
-		PROBLEM_ADD(status, DISK_HANGS, .server = s->id, .n = sess->stats.disk_ms / 1000);
+		PROBLEM_ADD(status, DISK_HANGS, .server = s->id, .n = sess->stats.disk_ms / 1000,
+		            .other = health_which_disk(sess->stats.stuck_disk));
 	} else {
 		judge_links(h, sess, status);
 		judge_wait(h, sess, status);

@@ -26,6 +26,13 @@ static void judge_repairs(struct hint *h, struct cluster_status *status)
 		PROBLEM_ADD(status, DISK_REFILLING);
 }
 
+const char *health_which_disk(unsigned which)
+{
+	if (which == WHICH_DISK_INDEX)
+		return " (its index disk)";
+	return which == WHICH_DISK_DATA ? " (its data disk)" : "";
+}
+
 /* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
  * three disks has all data, so until then only a larger disk helps. */
 static void judge_space(struct hint *h, struct cluster_status *status)
@@ -49,7 +56,10 @@ static void judge_space(struct hint *h, struct cluster_status *status)
 		p.detail = few && !(s.flags & CATALOG_SERVER_DRAINED) ? replace : "add";
 		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))
 			p.code = left < FULL_BYTES ? PROBLEM_CORE_FULL : PROBLEM_CORE_NEARLY_FULL;
+		p.other = health_which_disk(sess->stats.free_disk);
 		problem_add(status, &p);
+		if (sess->stats.free_disk == WHICH_DISK_INDEX)
+			PROBLEM_ADD(status, INDEX_SPACE_LOW, .server = s.id);
 	}
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Core servers whose data lies on another disk than their journal and index. One is formatted so, and one moves its index
-later. Wrong disks and configurations are refused, and nothing is made on them.
+later. Wrong disks and configurations are refused, and nothing is made on them. Status says which of the two disks is full,
+and a rescue reads both.
 
 usage: data_directory.py BINDIR DIRECTORY
 """
@@ -11,41 +12,11 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab.faults.filling import OPTIONS, Writer
-from lab.faults.rescuing import state_of
-from cluster import Cluster, Failure, copy_of, main_guard, run
-
-
-def new_disk(cluster, name, mib):
-    path = f"{cluster.root}-disks/{name}"
-    os.makedirs(path, exist_ok=True)
-    run(["mount", "-t", "tmpfs", "-o", f"size={mib}M", name, path])
-    return path
-
-
-def expect_names(directory, present, absent):
-    names = set(os.listdir(directory))
-    if not names >= set(present) or names & set(absent):
-        raise Failure(f"{directory} has {sorted(names)}: it should have {present}, and none of {absent}")
-
-
-def refused(server, config, watched, *sentences, option=()):
-    before = state_of(watched)
-    said = run([server.program(), "--config", config, *option], well=(1,), timeout=60)
-    if not all(s in said for s in sentences):
-        raise Failure(f"{server} says {said!r}, without {sentences}")
-    if state_of(watched) != before:
-        raise Failure(f"{server} has changed something in {watched} before it said {said!r}")
-
-
-def with_places(server, directory, data):
-    """Its configuration with other directories; None leaves the key out."""
-    path = copy_of(server, "-wrong", directory=directory, data_directory=data)
-    with open(path) as f:
-        lines = [line for line in f if line != "data_directory = None\n"]
-    with open(path, "w") as f:
-        f.writelines(lines)
-    return path
+from lab.faults.filling import OPTIONS, Writer, said_since_start
+from lab.faults.rescuing import Rescue, make_targets
+from lab.faults.rescuing import refused as rescue_refused
+from lab.two_disks.places import expect_names, new_disk, refused, wait_problem, with_places
+from cluster import Cluster, Failure, main_guard, run
 
 
 def wrong_disks(cluster, core, other, whole):
@@ -82,6 +53,48 @@ def move_index(cluster, core):
     print("a killed server has moved its index", flush=True)
 
 
+def fill(directory):
+    fs = os.statvfs(directory)
+    with open(f"{directory}/foreign", "w") as f:
+        os.posix_fallocate(f.fileno(), 0, fs.f_bavail * fs.f_frsize)
+
+
+def full_index_disk(cluster, core, file):
+    """The index has used up most of the blocks that it held in advance, and others have taken the rest of the SSD."""
+    ssd, index = os.path.dirname(core.directory), f"{core.directory}/index/data.mdb"
+    core.kill()
+    size = os.path.getsize(index)
+    os.truncate(index, size + 1)
+    os.truncate(index, size)
+    run(["fallocate", "--keep-size", "--length", "4MiB", index])
+    fill(ssd)
+    core.start()
+    file.write(4)
+    wait_problem(cluster, core, "core-full", "(its index disk)")
+    wait_problem(cluster, core, "index-space-low", "index")
+    if not said_since_start(core, f"core.full: no space for new data: the file system of {core.directory}"):
+        raise Failure(f"the log of {core} does not name its index disk:\n{core.log_tail()}")
+    os.unlink(f"{ssd}/foreign")
+    cluster.wait_healthy()
+    print("status and log name a full index disk, and the server goes on", flush=True)
+
+
+def rescue(cluster, core, file):
+    """Both disks are mounted elsewhere, and not in their old places."""
+    own, data = core.directory, core.options["data_directory"]
+    make_targets(cluster)
+    Rescue(cluster, [own])
+    places = [f"{cluster.root}-disks/{name}" for name in ("a", "b")]
+    for old, new in zip((data, own), places):
+        os.mkdir(new)
+        run(["mount", "--bind", "-o", "ro", old, new])
+    run(["umount", data])
+    to = ["--to", f"{cluster.root}-targets/none"]
+    rescue_refused(cluster, [places[0], *to], f"without its index: also name the directory with that, which was last in {own}")
+    rescue_refused(cluster, [places[1], *to], "also name the directory with its data")
+    file.check(Rescue(cluster, places).files)
+
+
 def test(cluster):
     first, second, third = cluster.of("core")
     shutil.rmtree(cluster.root + "-disks", ignore_errors=True)
@@ -96,6 +109,7 @@ def test(cluster):
         raise Failure(f"server show does not have the slow disk and its size: {shown}")
     expect_names(first.options["data_directory"], ["data", "identity"], ["journal", "index"])
     move_index(cluster, second)
+    full_index_disk(cluster, first, file)
     first.kill()
     wrong_disks(cluster, first, second, third)
     first.start()
@@ -103,6 +117,8 @@ def test(cluster):
     third.kill()
     file.write(4)
     file.check(cluster.mount(cluster.sites[2]))
+    cluster.kill_all()
+    rescue(cluster, first, file)
 
 
 if __name__ == "__main__":
