@@ -18,9 +18,9 @@ bool kv_is_cold(struct kv *kv)
 	return kv->fetcher && kv->fetcher->is_cold(kv->fetcher);
 }
 
-bool kv_fetch_is_full(const struct kv *kv)
+unsigned kv_fetch_jobs(const struct kv *kv, enum priority p)
 {
-	return kv->fetcher && kv->fetcher->n_jobs >= KV_FETCH_JOBS_MAX;
+	return kv->fetcher ? kv->fetcher->n_jobs[p] : 0;
 }
 
 void kv_fetch_add(struct kv *kv, struct kv_fetch *f, kv_job_fn *fn, const void *arg, size_t bytes)
@@ -28,7 +28,7 @@ void kv_fetch_add(struct kv *kv, struct kv_fetch *f, kv_job_fn *fn, const void *
 	struct kv_fetcher *fetcher = kv->fetcher;
 	struct kv_job *job;
 
-	if (!fetcher || (!f && fetcher->n_jobs >= KV_FETCH_JOBS_MAX / 2))
+	if (!fetcher || (!f && fetcher->n_jobs[PRIORITY_BACKGROUND] >= KV_FETCH_JOBS_MAX / 2))
 		return;
 	job = mem_new(sizeof(*job) + bytes);
 	job->priority = f ? f->priority : PRIORITY_BACKGROUND;
@@ -39,7 +39,7 @@ void kv_fetch_add(struct kv *kv, struct kv_fetch *f, kv_job_fn *fn, const void *
 	if (f)
 		DL_APPEND2(f->jobs, job, fetch_prev, fetch_next);
 	DL_APPEND(fetcher->jobs, job);
-	fetcher->n_jobs++;
+	fetcher->n_jobs[job->priority]++;
 	fetcher->start(fetcher, job);
 }
 
@@ -71,9 +71,9 @@ void kv_job_ended(struct kv_fetcher *fetcher, struct kv_job *job)
 {
 	struct kv_fetch *f = detach(job);
 
-	CHECK(fetcher->n_jobs > 0);
+	CHECK(fetcher->n_jobs[job->priority] > 0);
 	DL_DELETE(fetcher->jobs, job);
-	fetcher->n_jobs--;
+	fetcher->n_jobs[job->priority]--;
 	mem_free(job);
 	if (f && !f->jobs && f->done)
 		f->done(f);
@@ -88,7 +88,7 @@ void kv_fetcher_drop_jobs(struct kv_fetcher *fetcher)
 		mem_free(job);
 	}
 	fetcher->jobs = NULL;
-	fetcher->n_jobs = 0;
+	memset(fetcher->n_jobs, 0, sizeof(fetcher->n_jobs));
 }
 
 /* A large value has pages of its own, which finding its key does not read. */

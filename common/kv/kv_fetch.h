@@ -8,7 +8,7 @@
 #include "common/kv/kv.h"
 #include "common/schedule/priority.h"
 
-#define KV_FETCH_JOBS_MAX 8192u
+#define KV_FETCH_JOBS_MAX 8192u /* of each priority; those who add jobs keep to it */
 
 /* Jobs that somebody waits for together. Its owner embeds it, zeroed but for the first two fields. */
 struct kv_fetch {
@@ -17,7 +17,8 @@ struct kv_fetch {
 	struct kv_job *jobs;
 };
 
-/* Runs on another thread. It may only read `reader`, which shows a recent commit, and its argument. */
+/* Runs on another thread. It may only read `reader`, and its argument. Each lookup may see a later commit
+ * than the one before, and ends the life of what that one returned. */
 typedef void kv_job_fn(struct kv *reader, const void *arg);
 
 /* As kv_open_lmdb(), but the kernel does not read around a page fault, which would make each lookup cost
@@ -29,7 +30,7 @@ bool kv_is_cold(struct kv *kv);
 /* Adds a job, with a copy of its argument. Without `f` nobody waits for it, and it is left out if there are too
  * many. It does nothing in a store that has no threads for this. */
 void kv_fetch_add(struct kv *kv, struct kv_fetch *f, kv_job_fn *fn, const void *arg, size_t bytes);
-bool kv_fetch_is_full(const struct kv *kv); /* KV_FETCH_JOBS_MAX jobs have not ended */
+unsigned kv_fetch_jobs(const struct kv *kv, enum priority p); /* that have not ended */
 void kv_fetch_cancel(struct kv_fetch *f); /* done() is not called, and `f` may be freed */
 void kv_fetch_cancel_all(struct kv *kv);
 
@@ -49,8 +50,7 @@ struct kv_job {
 	struct kv_fetch *fetch; /* NULL: nobody waits. Only the owner's thread uses it */
 	struct kv_job *prev, *next; /* of the fetcher, oldest first */
 	struct kv_job *fetch_prev, *fetch_next; /* of `fetch` */
-	struct kv_job *queue_prev, *queue_next; /* this and the time are the fetcher's own */
-	nsec_t added;
+	struct kv_job *queue_prev, *queue_next; /* the fetcher's own */
 	uint64_t arg[];
 };
 
@@ -58,7 +58,7 @@ struct kv_fetcher {
 	bool (*is_cold)(struct kv_fetcher *f);
 	void (*start)(struct kv_fetcher *f, struct kv_job *job); /* kv_job_ended() follows from the loop */
 	struct kv_job *jobs;
-	unsigned n_jobs;
+	unsigned n_jobs[PRIORITIES];
 };
 
 void kv_set_fetcher(struct kv *kv, struct kv_fetcher *f); /* NULL: none */

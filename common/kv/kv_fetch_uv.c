@@ -1,4 +1,4 @@
-/* Each thread has a read transaction of its own, which lasts for one job.
+/* Each thread has a read transaction of its own, which lasts for one job at most.
  *
  * Handing a lookup to a thread costs some tens of microseconds, which a store in memory must not pay. So the
  * store counts as cold only after a major page fault of the process, which maps nothing else but its program.
@@ -39,8 +39,9 @@ static struct kv_job *take_job(struct kv_fetch_threads *t)
 
 static void run_jobs(void *arg)
 {
-	struct kv_fetch_threads *t = arg;
-	struct kv *reader = kv_new_reader(t->lmdb);
+	struct kv_fetch_thread *self = arg;
+	struct kv_fetch_threads *t = self->all;
+	struct kv *reader = kv_new_reader(t->lmdb, &self->lookups);
 
 	uv_mutex_lock(&t->lock);
 	while (!t->stop) {
@@ -50,10 +51,13 @@ static void run_jobs(void *arg)
 			uv_cond_wait(&t->work, &t->lock);
 			continue;
 		}
+		self->running = true;
+		__atomic_add_fetch(&self->lookups, 1, __ATOMIC_RELAXED);
 		uv_mutex_unlock(&t->lock);
 		job->fn(reader, job->arg);
 		kv_reader_reset(reader);
 		uv_mutex_lock(&t->lock);
+		self->running = false;
 		t->running[job->priority]--;
 		DL_APPEND2(t->finished, job, queue_prev, queue_next);
 		uv_mutex_unlock(&t->lock);
@@ -85,8 +89,11 @@ static void on_ended(uv_async_t *async)
 static int add_thread(struct kv_fetch_threads *t)
 {
 	const uv_thread_options_t options = {.flags = UV_THREAD_HAS_STACK_SIZE, .stack_size = STACK_BYTES};
-	const int rc = uv_thread_create_ex(&t->thread[t->threads], &options, run_jobs, t);
+	struct kv_fetch_thread *thread = &t->thread[t->threads];
+	int rc;
 
+	thread->all = t;
+	rc = uv_thread_create_ex(&thread->id, &options, run_jobs, thread);
 	t->threads += rc == 0;
 	return rc;
 }
@@ -96,7 +103,6 @@ static void start_job(struct kv_fetcher *fetcher, struct kv_job *job)
 	struct kv_fetch_threads *t = container_of(fetcher, struct kv_fetch_threads, fetcher);
 	unsigned background, wanted;
 
-	job->added = clock_boottime();
 	uv_ref((uv_handle_t *)&t->ended); /* the loop goes on while a job is under way */
 	t->jobs_until_warm -= t->jobs_until_warm > 0;
 	uv_mutex_lock(&t->lock);
@@ -149,10 +155,19 @@ static bool is_cold(struct kv_fetcher *fetcher)
 
 nsec_t kv_fetch_threads_stalled(struct kv_fetch_threads *t, nsec_t now)
 {
-	if (!t->fetcher.jobs)
-		return 0;
-	look_at_faults(t, now);
-	return MAX(now - MAX(t->fetcher.jobs->added, t->faulted), (nsec_t)0);
+	nsec_t longest = 0;
+
+	uv_mutex_lock(&t->lock);
+	for (struct kv_fetch_thread *thread = t->thread; thread < t->thread + t->threads; thread++) {
+		const uint64_t lookups = __atomic_load_n(&thread->lookups, __ATOMIC_RELAXED);
+
+		if (!thread->running || lookups != thread->lookups_seen)
+			thread->seen_at = now;
+		thread->lookups_seen = lookups;
+		longest = MAX(longest, now - thread->seen_at);
+	}
+	uv_mutex_unlock(&t->lock);
+	return longest;
 }
 
 int kv_fetch_threads_start(struct kv_fetch_threads *t, uv_loop_t *loop, struct kv *lmdb)
@@ -178,7 +193,7 @@ void kv_fetch_threads_stop(struct kv_fetch_threads *t)
 	uv_cond_broadcast(&t->work);
 	uv_mutex_unlock(&t->lock);
 	while (t->threads > 0)
-		uv_thread_join(&t->thread[--t->threads]);
+		uv_thread_join(&t->thread[--t->threads].id);
 	kv_fetcher_drop_jobs(&t->fetcher);
 	t->finished = NULL;
 	uv_close((uv_handle_t *)&t->ended, NULL);

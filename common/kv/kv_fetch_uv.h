@@ -8,11 +8,20 @@
 
 #define KV_FETCH_THREADS_MAX 64u /* and as many reads on the disk at once; LMDB allows 126 readers */
 
+struct kv_fetch_thread {
+	struct kv_fetch_threads *all;
+	uv_thread_t id;
+	bool running;     /* under the lock */
+	uint64_t lookups; /* and jobs that it has begun; atomic */
+	uint64_t lookups_seen;
+	nsec_t seen_at;   /* when the loop first saw that number */
+};
+
 struct kv_fetch_threads {
 	struct kv_fetcher fetcher;
 	struct kv *lmdb; /* NULL: not started */
 	uv_async_t ended;
-	uv_thread_t thread[KV_FETCH_THREADS_MAX];
+	struct kv_fetch_thread thread[KV_FETCH_THREADS_MAX];
 	unsigned threads;
 	/* Whether the store is cold: */
 	long faults;              /* major page faults of the process */
@@ -30,5 +39,5 @@ struct kv_fetch_threads {
 MUST_CHECK int kv_fetch_threads_start(struct kv_fetch_threads *t, uv_loop_t *loop, struct kv *lmdb);
 /* Waits for the jobs that run, and drops the others. It does nothing unless `t` was started. */
 void kv_fetch_threads_stop(struct kv_fetch_threads *t);
-/* For how long a job has waited while the disk has not delivered any page. */
+/* For how long a thread has been in one lookup, at least; exact to the time between two calls. */
 nsec_t kv_fetch_threads_stalled(struct kv_fetch_threads *t, nsec_t now);

@@ -44,7 +44,7 @@ struct kv_lmdb {
 	struct kv_lmdb *next; /* an image that has taken the place of the file, until this follows */
 	bool exporting;       /* perhaps on another thread, beside transactions */
 	struct kv_lmdb *viewed; /* of a view: the store whose environment it uses */
-	bool reader;            /* ... which does not count as a copy */
+	uint64_t *lookups;      /* not NULL: the view is one of kv_new_reader(), and no copy */
 	unsigned flags;         /* of mdb_env_open() */
 };
 
@@ -331,7 +331,7 @@ static void close_env(struct kv_lmdb *l)
 		mdb_cursor_close(l->cursor);
 	if (l->read)
 		mdb_txn_abort(l->read);
-	if (l->viewed && !l->reader)
+	if (l->viewed && !l->lookups)
 		__atomic_store_n(&l->viewed->exporting, false, __ATOMIC_RELAXED);
 	if (!l->viewed && l->env)
 		mdb_env_close(l->env);
@@ -411,13 +411,27 @@ static void lmdb_abort(struct kv *kv)
 	l->write = NULL;
 }
 
+/* Before each lookup of a view that follows the commits. True: its transaction is too old to be kept. */
+static bool is_behind(const struct kv_lmdb *l)
+{
+	MDB_envinfo info;
+
+	if (!l->lookups)
+		return false;
+	__atomic_add_fetch(l->lookups, 1, __ATOMIC_RELAXED);
+	return l->read_live && mdb_env_info(l->env, &info) == 0 && info.me_last_txnid > mdb_txn_id(l->read);
+}
+
 static int lmdb_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
 	MDB_val k = val(key), v;
 	MDB_txn *txn;
-	int rc = reader(l, &txn);
+	int rc;
 
+	if (is_behind(l))
+		end_read(l);
+	rc = reader(l, &txn);
 	if (rc < 0)
 		return rc;
 	rc = mdb_get(txn, l->dbi, &k, &v);
@@ -465,8 +479,11 @@ static int lmdb_seek(struct kv *kv, struct kv_span from, size_t prefix UNUSED, s
 	MDB_val k = val(from), v;
 	MDB_cursor *c;
 	bool own;
-	int rc = cursor_for(l, &c, &own);
+	int rc;
 
+	if (is_behind(l))
+		end_read(l);
+	rc = cursor_for(l, &c, &own);
 	if (rc < 0)
 		return rc;
 	rc = mdb_cursor_get(c, &k, &v, from.len > 0 ? MDB_SET_RANGE : MDB_FIRST);
@@ -479,6 +496,15 @@ static int lmdb_seek(struct kv *kv, struct kv_span from, size_t prefix UNUSED, s
 	return translate(rc);
 }
 
+/* In a new transaction, so the key has to be copied out of the old one. */
+static int seek_behind(struct kv *kv, struct kv_span *key, struct kv_span *value)
+{
+	uint8_t behind[KV_KEY_BYTES_MAX + 1] = {0};
+
+	memcpy(behind, key->p, key->len);
+	return lmdb_seek(kv, (struct kv_span){behind, key->len + 1}, 0, key, value);
+}
+
 static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
@@ -487,6 +513,8 @@ static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 	bool own = l->write != NULL;
 	int rc = 0;
 
+	if (is_behind(l))
+		return seek_behind(kv, key, value);
 	if (own) {
 		rc = cursor_for(l, &c, &own);
 		if (rc < 0)
@@ -758,12 +786,13 @@ int kv_open_view(struct kv **out, struct kv *below)
 	return 0;
 }
 
-struct kv *kv_new_reader(struct kv *below)
+struct kv *kv_new_reader(struct kv *below, uint64_t *lookups)
 {
 	struct kv_lmdb *l = lmdb_of(below), *view = mem_new(sizeof(*view));
 
 	CHECK(below->ops == &ops);
-	*view = (struct kv_lmdb){.base.ops = &ops, .env = l->env, .dbi = l->dbi, .viewed = l, .reader = true};
+	*view = (struct kv_lmdb){.base.ops = &ops, .env = l->env, .dbi = l->dbi, .viewed = l};
+	view->lookups = lookups;
 	return &view->base;
 }
 

@@ -9,7 +9,8 @@ MUST_CHECK int kv_open_view(struct kv **out, struct kv *below);
 /* The store in directory `path`, which no process may be writing. Nothing there is changed or created, so it
  * may be on a read-only file system. -ENOENT, ERR_CORRUPT, ERR_VERSION ... */
 MUST_CHECK int kv_open_read_only(struct kv **out, const char *path);
-/* For another thread, which closes it before `below` is closed. It shows one commit from its first read until
- * kv_reader_reset(), and keeps the pages of that commit from being used again meanwhile. */
-struct kv *kv_new_reader(struct kv *below);
+/* For another thread, which closes it before `below` is closed. It keeps the pages of the commit that it
+ * sees from being used again, so each lookup moves on to the newest one, and kv_reader_reset() lets go of it.
+ * Each lookup also raises *lookups atomically. */
+struct kv *kv_new_reader(struct kv *below, uint64_t *lookups);
 void kv_reader_reset(struct kv *reader);

@@ -141,16 +141,18 @@ static bool merge_repeat(const struct replica *r, const struct msg *m)
 	return false;
 }
 
-static bool is_full(const struct replica *r)
+static bool is_full(const struct replica *r, enum priority priority)
 {
 	return r->deferred.n >= DEFERRED_MAX || r->deferred.bytes >= DEFERRED_BYTES_MAX ||
-	       store_fetches_are_full(r->store);
+	       store_fetches_are_full(r->store, priority);
 }
 
 bool defer_request(struct replica *r, const struct msg *m)
 {
 	const bool cold = store_is_cold(r->store);
 	const file_id_t file = ordered_by(r, m);
+	const enum priority priority =
+		file ? PRIORITY_WAITED : request_priority(m); /* a guest may be behind it */
 	struct deferred_queue *earlier = queue_of(r, file);
 	struct deferred *d;
 
@@ -158,14 +160,14 @@ bool defer_request(struct replica *r, const struct msg *m)
 		return false;
 	if (!file && merge_repeat(r, m))
 		return true;
-	if (is_full(r)) {
+	if (is_full(r, priority)) {
 		if (earlier)
 			serve_queue(r, earlier, true);
 		return false;
 	}
 	d = mem_new(sizeof(*d));
 	d->r = r;
-	d->fetch = (struct kv_fetch){.priority = request_priority(m), .done = on_fetched};
+	d->fetch = (struct kv_fetch){.priority = priority, .done = on_fetched};
 	if (cold)
 		request_fetch(r, m, 0, &d->fetch);
 	if (!kv_fetching(&d->fetch) && !earlier) {

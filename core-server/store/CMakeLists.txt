@@ -3,8 +3,8 @@ dc_library(dc_store store.c
 	format/fetch_jobs.c format/format.c format/grains.c format/record.c
 	journal/journal.c
 	space/bitmap.c space/capacity.c space/grow.c space/holes.c space/reuse.c space/runs.c space/space.c
-	index/apply.c index/cut.c index/fetch.c index/index.c index/retained.c index/save.c index/save_fetch.c
-	index/walk.c
+	index/apply.c index/cut.c index/deleted_size.c index/fetch.c index/index.c index/retained.c index/save.c
+	index/save_fetch.c index/walk.c
 	read/find.c read/read.c read/read_queue.c read/scrub.c read/strays.c
 	checkpoint/checkpoint.c checkpoint/pace.c
 	write/commit.c write/op.c write/prepare.c write/relog.c write/retain.c write/submit.c write/throttle.c

@@ -5,7 +5,7 @@
 #include "common/config/keys.h"
 
 #define JOURNAL_BYTES_MIN ((uint64_t)256 << 10)
-#define INDEX_DEFAULT ((uint64_t)64 << 20)
+#define INDEX_DEFAULT ((uint64_t)84 << 20) /* the page tables of 19 GiB */
 #define LARGE_DEFAULT 65536u
 #define WINDOW_DEFAULT (8u << 20)
 #define COMMIT_TABLES_DEFAULT 512 /* 128 MiB of data */

@@ -34,7 +34,7 @@ struct store_config {
 	uint64_t journal_bytes;     /* default 256 MiB */
 	uint64_t data_bytes_max;    /* 0: what the file system gives */
 	uint64_t cache_bytes;       /* pages waiting for a checkpoint; default 128 MiB */
-	uint64_t index_bytes;       /* block records kept in memory; default 64 MiB */
+	uint64_t index_bytes;       /* block records kept in memory; default 84 MiB */
 	uint32_t large_bytes;       /* writes from this size on go to new space; default 64 KiB */
 	uint32_t window_bytes;      /* of large reads on their way at once, and the measure for changes
 	                               (throttle.c); default 8 MiB */

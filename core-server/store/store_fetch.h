@@ -10,7 +10,7 @@
 #include "core-server/store/store.h"
 
 bool store_is_cold(struct store *s);
-bool store_fetches_are_full(const struct store *s); /* no more should be added */
+bool store_fetches_are_full(const struct store *s, enum priority p); /* no more should be added */
 
 /* The record of a file, its pins, and its store_all. */
 void store_fetch_file(struct store *s, struct kv_fetch *f, file_id_t file);

@@ -171,7 +171,7 @@ void changed_pages_fetch_tables(struct replica *r, const struct msg_changes *q, 
 
 	newer.block = mem_new_array(newer.max, sizeof(*newer.block));
 	store_walk_blocks(r->store, q->file, q->first, MIN(q->last, BLOCK_LOG - 1), note_newer, &newer);
-	for (unsigned i = 0; i < newer.n; i++)
+	for (unsigned i = 0; i < newer.n && !store_fetches_are_full(r->store, f->priority); i++)
 		store_fetch_changed(r->store, f, q->file, newer.block[i], q->at, q->since);
 	mem_free(newer.block);
 }

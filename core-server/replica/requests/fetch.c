@@ -64,10 +64,10 @@ void request_fetch(struct replica *r, const struct msg *m, unsigned round, struc
 		changed_pages_fetch_tables(r, &m->changes, f);
 }
 
-/* Long walks would keep the threads from guests. So would copies, unless later changes of their file wait. */
+/* Copies and long walks would keep the threads from guests. */
 enum priority request_priority(const struct msg *m)
 {
-	const bool copy = m->type == MSG_TYPE_read && m->read.flags & READ_BACKGROUND && !msg_changed_file(m);
+	const bool copy = m->type == MSG_TYPE_read && m->read.flags & READ_BACKGROUND;
 	const bool walk = m->type == MSG_TYPE_changes || m->type == MSG_TYPE_forget ||
 	                  (m->type == MSG_TYPE_list && m->list.max > SHORT_LIST);
 

@@ -275,7 +275,8 @@ static void on_fetched(struct kv_fetch *fetch)
 static void index_step(struct checkpoint *c)
 {
 	struct store *s = c->store;
-	const bool hurry = s->checkpoints.waiters || checkpoint_due(s, s->config.now(s->config.ctx));
+	const bool hurry = s->checkpoints.waiters || s->space.refused || s->writes.no_space ||
+	                   checkpoint_due(s, s->config.now(s->config.ctx));
 	int rc;
 
 	if (!c->fetch_begun)

@@ -5,8 +5,6 @@
 
 #include "common/base/trace.h"
 
-#define BLOCKS_COUNTED 512u /* of a deleted file: a millisecond */
-
 static void drop_overlay(struct store *s, struct leaf *l, unsigned i)
 {
 	if (!l->overlay || !l->overlay->buf[i])
@@ -271,44 +269,12 @@ static void apply_file(struct store *s, const struct change *c)
 	index_dirty_file(s, f);
 }
 
-/* Counting must not wait for a cold index. A file that is in the kv is taken for a large one. */
-static uint64_t guess_pages(const struct file *f)
-{
-	const struct blk *b;
-	uint64_t pages = 0;
-
-	if (f->in_kv)
-		return MUCH_DELETED;
-	DL_FOREACH2(f->blks, b, fnext)
-		pages += b->pages + b->retained;
-	return pages;
-}
-
-/* Pages of the file, as far as they have to be counted. */
-static uint64_t some_pages(struct store *s, file_id_t file)
-{
-	struct store_block at;
-	uint64_t pages = 0, from = 0, block;
-
-	if (kv_is_cold(s->kv))
-		return guess_pages(index_file(s, file));
-	for (unsigned n = 0; n < BLOCKS_COUNTED && pages < MUCH_DELETED; n++) {
-		if (!store_next_block(s, file, from, &block, &at))
-			break;
-		pages += at.pages + at.retained;
-		if (block == BLOCK_ATTR)
-			break;
-		from = block + 1;
-	}
-	return pages;
-}
-
 static void apply_delete(struct store *s, file_id_t file, bool noted)
 {
 	struct file *f;
 
 	if (!s->replay)
-		space_note_deleted(s, some_pages(s, file));
+		index_count_deleted(s, file);
 	f = index_file(s, file);
 	index_forget_blocks(s, f);
 	mem_free(f->rec.exception);

@@ -10,9 +10,9 @@ bool store_is_cold(struct store *s)
 	return kv_is_cold(s->kv);
 }
 
-bool store_fetches_are_full(const struct store *s)
+bool store_fetches_are_full(const struct store *s, enum priority p)
 {
-	return kv_fetch_is_full(s->kv);
+	return kv_fetch_jobs(s->kv, p) >= KV_FETCH_JOBS_MAX;
 }
 
 static const struct file *cached_file(const struct store *s, file_id_t id)

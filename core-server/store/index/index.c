@@ -465,6 +465,7 @@ void index_free(struct store *s)
 	DL_FOREACH_SAFE(s->index.file_lru, f, ft)
 		free_file(s, f);
 	mem_free(s->index.fresh_files);
+	mem_free(s->index.uncounted.files);
 }
 
 static void mark_table(struct store *s, const struct leaf *l)

@@ -132,6 +132,11 @@ struct index {
 	uint64_t dirty_bytes;      /* of it, dirty or cut leaves */
 	nsec_t dirty_since;
 	size_t kv_dead;            /* files of which that is true */
+	struct uncounted_files {   /* deleted_size.c */
+		struct kv_fetch fetch;
+		file_id_t *files;
+		size_t n, max;
+	} uncounted;
 	uint64_t damaged;          /* see store_damaged() */
 	int64_t retained_saved;    /* pages, as the kv counts them */
 	int64_t retained_unsaved;  /* ... and what the cache adds to that */
@@ -223,6 +228,10 @@ void retained_verify(struct store *s, struct blk *b);
 /* Makes `c` the durable state. `pages`: the change's RUN_JOURNAL pages in order, inside `buf`. */
 void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uint8_t *pages);
 void apply_damage(struct store *s, const struct footprint *f);
+
+/* --- deleted_size.c --- */
+
+void index_count_deleted(struct store *s, file_id_t file); /* just before the cache forgets it */
 
 /* --- fetch.c, which also has the functions of store_fetch.h --- */
 

@@ -8,6 +8,7 @@
 #define RETAINED_COST (sizeof(struct retained) + 24)
 #define KEYS_AT_ONCE 8192u /* some milliseconds, ... */
 #define PRUNE_FETCH_BLOCKS 64u
+#define PRUNE_JOBS_MAX 256u /* of all files: the fetches of a checkpoint wait behind them */
 #define KEYS_TIME_MAX (20 * NSEC_MSEC) /* ... unless they have to be read from the disk */
 
 static bool before(struct table_id a, struct table_id b)
@@ -339,8 +340,11 @@ int store_next_prunable(struct store *s, file_id_t file, struct store_prune_walk
 
 	if (!walk->begun)
 		list_cached(index_file(s, file), walk);
-	if (walk->fetched == 0 && kv_is_cold(s->kv))
+	if (walk->fetched == 0 && kv_is_cold(s->kv)) {
+		if (kv_fetch_jobs(s->kv, PRIORITY_BACKGROUND) >= PRUNE_JOBS_MAX)
+			return -EINPROGRESS;
 		fetch_suspects(s, file, walk);
+	}
 	if (kv_fetching(&walk->fetch))
 		return -EINPROGRESS;
 	if (walk->n > 0) {

@@ -5,8 +5,8 @@
 #include "core-server/store/format/fetch_jobs.h"
 #include "core-server/store/state.h"
 
-/* The journal is not cut while deleted files are removed. So once the next checkpoint is due, they get no more
- * than this of the present one. */
+/* The journal is not cut while deleted files are removed. So once somebody needs the checkpoint's end, they get
+ * no more than this of it. */
 #define REMOVING_MAX NSEC_SEC
 
 /* Returns how many files it covers. */

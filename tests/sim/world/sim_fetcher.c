@@ -17,6 +17,7 @@ static bool is_cold(struct kv_fetcher *fetcher)
 static void end_one(void *arg)
 {
 	struct sim_fetcher *f = arg;
+	const unsigned jobs = f->fetcher.n_jobs[PRIORITY_WAITED] + f->fetcher.n_jobs[PRIORITY_BACKGROUND];
 	struct kv_job *job = f->fetcher.jobs;
 
 	if (!job)
@@ -25,7 +26,7 @@ static void end_one(void *arg)
 		f->env.after(f->env.ctx, NSEC_MSEC, end_one, f);
 		return;
 	}
-	for (uint64_t skip = random_below(&f->random, MIN(f->fetcher.n_jobs, 8u)); skip > 0; skip--)
+	for (uint64_t skip = random_below(&f->random, MIN(jobs, 8u)); skip > 0; skip--)
 		job = job->next;
 	f->running = true;
 	job->fn(f->reader, job->arg);

@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/bytes.h"
 #include "common/base/clock.h"
 
 #define KEYS 20000u /* three in a page */
+#define SLOW_RECORDS 30u
 #define LARGE_KEY (KEYS - 1)
 #define MAP_BYTES (256 << 20)
 
@@ -21,6 +23,7 @@ static struct kv *kv;
 static uv_loop_t loop;
 static struct kv_fetch_threads threads;
 static unsigned ended;
+static sem_t disk_answers, has_begun;
 
 static struct kv_span key_of(uint64_t n, uint8_t key[9])
 {
@@ -69,6 +72,7 @@ static void open_cold(void)
 	cr_assert_eq(kv_open_lmdb_large(&kv, dir, MAP_BYTES), 0);
 	cr_assert(uv_loop_init(&loop) == 0 && kv_fetch_threads_start(&threads, &loop, kv) == 0);
 	kv_set_fetcher(kv, &threads.fetcher);
+	cr_assert(sem_init(&disk_answers, 0, 0) == 0 && sem_init(&has_begun, 0, 0) == 0);
 }
 
 static void remove_all(void)
@@ -157,23 +161,60 @@ Test(kv_fetch, a_store_turns_warm_when_no_page_is_missing_any_more)
 	}
 }
 
-static sem_t disk_answers;
-
 static void hang(struct kv *reader UNUSED, const void *arg UNUSED)
 {
+	sem_post(&has_begun);
 	while (sem_wait(&disk_answers) < 0)
 		;
+}
+
+static bool wait_at_record(void *ctx UNUSED, struct kv_span key, struct kv_span value)
+{
+	static uint64_t expected;
+
+	CHECK(get_u64be((const uint8_t *)key.p + 1) == expected && get_u64le(value.p) == expected);
+	hang(NULL, NULL);
+	return ++expected < SLOW_RECORDS;
+}
+
+static void walk_slowly(struct kv *reader, const void *arg UNUSED)
+{
+	uint8_t key[9];
+
+	CHECK(kv_walk(reader, key_of(0, key), 1, wait_at_record, NULL) == 0);
+}
+
+/* LMDB cannot use the pages again that a reader still sees, and on a full disk there are no others. */
+Test(kv_fetch, a_long_walk_does_not_make_the_store_grow)
+{
+	struct kv_fetch walk = {.priority = PRIORITY_BACKGROUND};
+	struct stat before, after;
+	uint8_t key[9], value[1024] = {0};
+
+	cr_assert_eq(stat(data, &before), 0);
+	kv_fetch_add(kv, &walk, walk_slowly, "", 1);
+	for (unsigned step = 0; step < SLOW_RECORDS; step++) {
+		sem_wait(&has_begun);
+		cr_assert_eq(kv_begin(kv), 0);
+		for (uint64_t n = 1000; n < 2000; n += 10) /* a hundred pages */
+			CHECK(kv_put(kv, key_of(n, key), (struct kv_span){value, sizeof(value)}) == 0);
+		cr_assert_eq(kv_commit(kv), 0);
+		sem_post(&disk_answers);
+	}
+	wait_for(&walk);
+	cr_assert_eq(stat(data, &after), 0);
+	cr_assert_lt(after.st_size - before.st_size, 8 * 100 * sysconf(_SC_PAGESIZE));
 }
 
 Test(kv_fetch, the_background_leaves_threads_to_guests_and_a_hang_is_seen)
 {
 	struct kv_fetch scrub = {.priority = PRIORITY_BACKGROUND, .done = count_end}, guest = {0};
 
-	sem_init(&disk_answers, 0, 0);
 	for (unsigned i = 0; i < 2 * KV_FETCH_THREADS_MAX; i++)
 		kv_fetch_add(kv, &scrub, hang, "", 1);
 	kv_fetch_add(kv, &guest, read_one, &(uint64_t){1}, sizeof(uint64_t));
 	wait_for(&guest);
+	sem_wait(&has_begun);
 	(void)kv_fetch_threads_stalled(&threads, clock_boottime() + NSEC_SEC);
 	cr_assert_geq(kv_fetch_threads_stalled(&threads, clock_boottime() + 10 * NSEC_SEC), 8 * NSEC_SEC);
 	kv_fetch_cancel(&scrub);

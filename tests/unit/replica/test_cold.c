@@ -329,6 +329,18 @@ Test(replica_cold, deleting_a_file_with_snapshots)
 	cr_assert_eq(store_next_file(rig.store, 0), FILE_BOOK);
 }
 
+/* The pages of FILE_7 are too few for an early checkpoint, which the guests would feel. */
+Test(replica_cold, a_small_deletion_is_counted_as_small)
+{
+	rig.gone = FILE_7;
+	rig_with_catalog();
+	rig_advance(10 * NSEC_SEC);
+	cr_assert_eq(store_retained_pages(rig.store), BLOCKS);
+	expect_no_wait();
+	rig_advance(30 * NSEC_SEC);
+	cr_assert_eq(store_retained_pages(rig.store), 0);
+}
+
 Test(replica_cold, walks_over_many_files)
 {
 	with.keep = with.stamped = 0;
@@ -434,7 +446,7 @@ Test(replica_cold, a_repeated_read_is_fetched_once)
 	rig_read(PIN + 1, 30, 1, 1, VERSION_NONE);
 	rig.next_id--;
 	rig_read(PIN + 1, 30, 1, 1, VERSION_NONE);
-	cr_assert_eq(threads.fetcher.n_jobs, 1);
+	cr_assert_eq(kv_fetch_jobs(rig.kv, PRIORITY_WAITED), 1);
 	rig_run();
 	cr_assert_eq(got.replies, 1);
 }
@@ -446,7 +458,7 @@ Test(replica_cold, past_the_bound_the_loop_waits_and_keeps_the_order)
 	rig_zero(30, ver(PIN + 1, 1), ver(PIN + 1, 2), 0, PAGE_BYTES);
 	for (uint64_t n = 2; n <= writes; n++) {
 		rig_zero(30, ver(PIN + 1, n), ver(PIN + 1, n + 1), 0, PAGE_BYTES);
-		cr_assert_leq(threads.fetcher.n_jobs, KV_FETCH_JOBS_MAX);
+		cr_assert_leq(kv_fetch_jobs(rig.kv, PRIORITY_WAITED), KV_FETCH_JOBS_MAX);
 	}
 	cr_assert_gt(waits, 0);
 	rig_advance(10 * NSEC_SEC);

@@ -20,14 +20,6 @@ static struct sim_fetcher *hold_fetches(struct cluster *c)
 	return f;
 }
 
-static bool has_ordered_job(const struct sim_fetcher *f)
-{
-	for (const struct kv_job *job = f->fetcher.jobs; job; job = job->next)
-		if (job->priority == PRIORITY_WAITED)
-			return true;
-	return false;
-}
-
 static void write_and_await(struct cluster *c, struct client *a, uint32_t unit)
 {
 	const struct stage_rule *sent =
@@ -50,7 +42,7 @@ void scenario_b17(struct cluster *c)
 	stage_wait(c, 3 * NSEC_SEC);
 	f = hold_fetches(c);
 	write_and_await(c, a, 0);
-	stage_expect(c, has_ordered_job(f), "the first write waits for the index");
+	stage_expect(c, f->fetcher.n_jobs[PRIORITY_WAITED] > 0, "the first write waits for the index");
 	f->warm = true;
 	write_and_await(c, a, 2);
 	f->held = false;
@@ -87,7 +79,7 @@ void scenario_b17_seal(struct cluster *c)
 	stage_wait(c, at - SOON - c->w.now);
 	f = hold_fetches(c);
 	stage_wait(c, 20 * SOON);
-	stage_expect(c, has_ordered_job(f), "the seal waits for the index");
+	stage_expect(c, f->fetcher.n_jobs[PRIORITY_WAITED] > 0, "the seal waits for the index");
 	f->held = false;
 	stage_wait(c, 20 * SOON);
 	stage_lift(c);
