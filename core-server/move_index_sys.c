@@ -21,6 +21,7 @@
 #include "common/base/mem.h"
 #include "common/disk/file_system.h"
 #include "common/server/data_dir.h"
+#include "common/wire/level.h"
 
 #define COPY_BYTES (1u << 20)
 #define DEPTH_MAX 8
@@ -362,6 +363,12 @@ static int copy_and_switch(struct move *m)
 	if (rc < 0)
 		return REFUSE(m, rc, "the system gives no random numbers");
 	(void)data_label_text(&label, text);
+	/* A stopped server has no record of the cluster's level. */
+	log_warn("core.move",
+	         "this cannot be undone: afterwards the server serves only at level %d, and "
+	         "releases before %s refuse it. distcloud disk move-index checks the level, but distcloud-core "
+	         "cannot: if you ran that by hand, see that distcloud upgrade --finish has been run",
+	         LEVEL_DATA_DIRECTORY, level_version(LEVEL_DATA_DIRECTORY));
 	rc = copy_state(m, text);
 	if (rc < 0 && remove_copy(m) == 0)
 		(void)unlinkat(m->new, DATA_DIR_MOVING, 0);

@@ -134,6 +134,8 @@ static void check_mount(struct report *r, const struct config *c, const char *pa
 		           "directory, or a path that does not exist yet", path, c->mount);
 }
 
+#define IF_REMOUNTED "If that is mounted elsewhere now, correct the configuration and the unit's drop-in"
+
 /* Either of the two disks may be missing, and then the server does not start. */
 static void check_data_directory(struct report *r, const struct config *c, const char *path)
 {
@@ -150,20 +152,23 @@ static void check_data_directory(struct report *r, const struct config *c, const
 		           missing);
 	else if (rc == -ENOENT || rc == -ENOTDIR)
 		report_say(r, REPORT_NOTICE, "%s: this machine has no directory %s: mount the slow disk, or "
-		           "correct data_directory", path, data);
+		           "correct data_directory and the unit's drop-in", path, data);
 	else if (files_move_is_unfinished(c))
 		report_say(r, REPORT_NOTICE,
 		           "%s: the journal and index of core server %" PRIu32 " have not "
 		           "left %s yet: run distcloud disk move-index %" PRIu32 " %s",
 		           path, c->id, data, c->id, c->directory);
+	else if (files_have_whole_server(c))
+		report_say(r, REPORT_NOTICE, "%s: %s has the data of core server %" PRIu32 " itself: take "
+		           "data_directory out of the configuration", path, c->directory, c->id);
 	else if (files_have_identity(c) && !files_have_data_identity(c))
 		report_say(r, REPORT_NOTICE, "%s: %s does not have the data of core server %" PRIu32 ": mount "
-		           "its slow disk there. If that is lost, run distcloud disk replace %" PRIu32, path,
-		           data, c->id, c->id);
+		           "its slow disk there. " IF_REMOUNTED ". Only if it is lost, run distcloud disk "
+		           "replace %" PRIu32, path, data, c->id, c->id);
 	else if (!of_ssd && !files_have_identity(c) && files_have_data_identity(c))
 		report_say(r, REPORT_NOTICE, "%s: %s does not have the index of core server %" PRIu32 ": mount "
-		           "its SSD. If that is lost, run distcloud disk replace %" PRIu32, path, c->directory,
-		           c->id, c->id);
+		           "its SSD. " IF_REMOUNTED ". Only if it is lost, run distcloud disk replace %" PRIu32,
+		           path, c->directory, c->id, c->id);
 	if (advice)
 		report_say(r, REPORT_NOTICE, "%s", advice);
 	mem_free(advice);

@@ -1,7 +1,10 @@
 /* disk grow: lets a core server that began with a limit of 16 TiB use the rest of its disk. */
 #include "cli/commands/commands.h"
 
+#include "cli/host/hardware.h"
+#include "cli/host/system.h"
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "common/topology/capacity.h"
 #include "common/wire/level.h"
 
@@ -10,9 +13,6 @@
 
 #define PAUSE (100 * NSEC_MSEC)
 #define GAIN_LEAST ((uint64_t)1 << 30) /* the unit of weights in the map */
-#define MEMORY_OF_SERVER ((uint64_t)1 << 30)
-#define MEMORY_SHARE 4096 /* of the data: 0.25 GiB for each TiB */
-#define INDEX_SHARE 50
 
 /* The answer to the verb `grow`. */
 struct store_size {
@@ -25,7 +25,8 @@ struct store_size {
 struct plan {
 	const struct status_server *server;
 	uint64_t before, after;
-	uint64_t moves, memory;
+	uint64_t moves;
+	bool flash; /* its index is known to be on flash */
 };
 
 /* By its id, or by its name on this machine. NULL, with a message, if there is none. */
@@ -97,9 +98,43 @@ static uint64_t bytes_to_move(const struct cluster_status *status, const struct 
 	                  (others / (others + (double)p->before) - others / (others + (double)p->after)));
 }
 
-static uint64_t memory_for(uint64_t total)
+/* Only the server's own machine can tell. */
+static bool has_index_on_flash(const struct ctl *c, server_id_t id)
 {
-	return MEMORY_OF_SERVER + total / MEMORY_SHARE;
+	struct config *core = mem_new(sizeof(*core));
+	struct hardware_disk disk;
+	char file[CONFIG_PATH_MAX], why[512];
+	bool flash = false;
+
+	for (unsigned i = 0; c->config_path && i < c->config->servers; i++) {
+		const struct config_here *here = &c->config->here[i];
+
+		if (here->id != id)
+			continue;
+		config_find_file(c->config_path, here->name, file);
+		flash = config_load_server(core, file, here->name, SERVER_CORE, why, sizeof(why)) == 0 &&
+		        files_have_identity(core) && hardware_measure(core, false, &disk) && disk.index.flash;
+	}
+	mem_free(core);
+	return flash;
+}
+
+static uint64_t memory_for(uint64_t total, bool flash)
+{
+	return hardware_memory(1, total, flash ? 0 : total);
+}
+
+static void print_memory(FILE *f, const struct plan *p)
+{
+	fprintf(f, "  when it is full it needs %s of memory instead of %s, %s its index is on flash\n",
+	        ctl_size_text(memory_for(p->after, true)), ctl_size_text(memory_for(p->before, true)),
+	        p->flash ? "since" : "if");
+	if (!p->flash)
+		fprintf(f,
+		        "  with its index on a spinning disk it needs %s instead of %s; distcloud disk "
+		        "move-index moves that to an SSD\n",
+		        ctl_size_text(memory_for(p->after, false)),
+		        ctl_size_text(memory_for(p->before, false)));
 }
 
 static void print_plan(FILE *f, const struct plan *p)
@@ -111,10 +146,9 @@ static void print_plan(FILE *f, const struct plan *p)
 		        ctl_size_text(p->moves));
 	else
 		fputs("  no data is expected to move\n", f);
-	fprintf(f, "  when it is full it needs %s of memory instead of %s, if its index is on flash\n",
-	        ctl_size_text(p->memory), ctl_size_text(memory_for(p->before)));
+	print_memory(f, p);
 	fprintf(f, "  its index may grow to about %s; see reference/hardware.md\n",
-	        ctl_size_text(p->after / INDEX_SHARE));
+	        ctl_size_text(hardware_index_bytes(p->after)));
 }
 
 static void say_no_gain(FILE *f, const struct plan *p, const struct store_size *size)
@@ -154,9 +188,11 @@ static bool grow(struct ctl *c, const struct status_server *server, struct store
 
 static enum ctl_exit print_result(const struct plan *p, bool changed)
 {
-	json_t *o = json_pack("{s:I, s:b, s:I, s:I, s:I, s:I}", "server", (json_int_t)p->server->id, "changed",
-	                      changed, "total_before", (json_int_t)p->before, "total", (json_int_t)p->after,
-	                      "bytes_to_move", (json_int_t)p->moves, "memory", (json_int_t)p->memory);
+	json_t *o = json_pack("{s:I, s:b, s:I, s:I, s:I, s:I, s:I}", "server", (json_int_t)p->server->id,
+	                      "changed", changed, "total_before", (json_int_t)p->before, "total",
+	                      (json_int_t)p->after, "bytes_to_move", (json_int_t)p->moves, "memory",
+	                      (json_int_t)memory_for(p->after, true), "memory_spinning",
+	                      (json_int_t)memory_for(p->after, false));
 	const enum ctl_exit code = ctl_print_json(o);
 
 	json_decref(o);
@@ -176,12 +212,12 @@ static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *statu
 		return CTL_FAILED;
 	p.before = size.total;
 	p.after = size.total_grown < size.total + GAIN_LEAST ? size.total : size.total_grown;
-	p.memory = memory_for(p.after);
 	if (p.after == p.before) {
 		say_no_gain(f, &p, &size);
 		return c->json ? print_result(&p, false) : CTL_OK;
 	}
 	p.moves = bytes_to_move(status, &p);
+	p.flash = has_index_on_flash(c, server->id);
 	print_plan(f, &p);
 	if (!ctl_confirm(c))
 		return CTL_DEGRADED;

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define PATH_BYTES (CONFIG_PATH_MAX + 64)
@@ -249,15 +250,37 @@ bool files_within(const char *inner, const char *outer)
 	return within;
 }
 
+static bool look_at_existing(const char *path, struct statx *out)
+{
+	char known[PATH_MAX];
+
+	(void)resolve(path, known);
+	return look_at(known[0] ? known : "/", out);
+}
+
+bool files_find_device(const char *path, dev_t *out)
+{
+	struct statx st;
+
+	if (!look_at_existing(path, &st))
+		return false;
+	*out = makedev(st.stx_dev_major, st.stx_dev_minor);
+	return true;
+}
+
 bool files_share_device(const char *a, const char *b)
 {
-	char known[2][PATH_MAX];
-	struct statx st[2];
+	dev_t of_a, of_b;
 
-	(void)resolve(a, known[0]);
-	(void)resolve(b, known[1]);
-	return look_at(known[0][0] ? known[0] : "/", &st[0]) && look_at(known[1][0] ? known[1] : "/", &st[1]) &&
-	       st[0].stx_dev_major == st[1].stx_dev_major && st[0].stx_dev_minor == st[1].stx_dev_minor;
+	return files_find_device(a, &of_a) && files_find_device(b, &of_b) && of_a == of_b;
+}
+
+/* The kernel tells a file's mount without being asked for it. */
+bool files_on_root_mount(const char *path)
+{
+	struct statx st, root;
+
+	return look_at_existing(path, &st) && look_at("/", &root) && st.stx_mnt_id == root.stx_mnt_id;
 }
 
 int files_opened_by(const char *mount)
@@ -344,6 +367,21 @@ bool files_have_data_identity(const struct config *server)
 
 	return server->data_directory[0] && data_label_read(server->data_directory, &label) == 0 &&
 	       label.server == server->id && label.cluster == server->cluster;
+}
+
+bool files_have_whole_server(const struct config *server)
+{
+	struct data_label mark;
+
+	return files_have_identity(server) && data_label_read_mark(server->directory, &mark) == -ENOTDIR;
+}
+
+bool files_are_of_two_stores(const struct config *server)
+{
+	struct data_label mark, data;
+
+	return data_label_read_mark(server->directory, &mark) == 0 &&
+	       data_label_read(server->data_directory, &data) == 0 && mark.store != data.store;
 }
 
 bool files_move_is_unfinished(const struct config *server)

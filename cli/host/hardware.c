@@ -28,6 +28,17 @@ static bool falls_short(uint64_t has, uint64_t needs)
 	return has < needs - needs / 10;
 }
 
+uint64_t hardware_memory(unsigned servers, uint64_t stored, uint64_t spinning)
+{
+	return servers * MEMORY_OF_SERVER + (stored - spinning) / MEMORY_FLASH_SHARE +
+	       spinning / MEMORY_SPINNING_SHARE;
+}
+
+uint64_t hardware_index_bytes(uint64_t stored)
+{
+	return stored / SSD_SHARE;
+}
+
 char *hardware_cut_short(const struct hardware_disk *d)
 {
 	if (d->silent && wanted(d) > CAPACITY_MAX)
@@ -55,14 +66,14 @@ char *hardware_small_ssd(const struct hardware *h, const struct hardware_disk *d
 	FOR_EACH_DISK(h, o)
 		if (o->split && o->index.device == d->index.device)
 			behind += can_store(o);
-	if (!d->split || !falls_short(d->index.bytes, behind / SSD_SHARE))
+	if (!d->split || !falls_short(d->index.bytes, hardware_index_bytes(behind)))
 		return NULL;
 	return mem_printf(
 		"%s is on a file system of %s, but the journals and indexes of %s on slow disks need "
 		"about %s, or 2 %%. Once it is full, these disks take no more data: use a larger SSD, "
 		"or a further one" SEE_MANUAL,
 		d->index.dir, ctl_size_text(d->index.bytes), ctl_size_text(behind),
-		ctl_size_text(behind / SSD_SHARE));
+		ctl_size_text(hardware_index_bytes(behind)));
 }
 
 const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const struct hardware_disk *d)
@@ -151,8 +162,8 @@ static void judge_ssd(const struct hardware *h, const struct hardware_disk *d, s
 static void judge_memory(const struct hardware *h, uint64_t stored, uint64_t spinning,
                          const struct hardware_disk *example, struct report *r)
 {
-	const uint64_t on_flash = stored / MEMORY_FLASH_SHARE + h->disks * MEMORY_OF_SERVER;
-	const uint64_t more = spinning / MEMORY_SPINNING_SHARE - spinning / MEMORY_FLASH_SHARE;
+	const uint64_t on_flash = hardware_memory(h->disks, stored, 0);
+	const uint64_t more = hardware_memory(h->disks, stored, spinning) - on_flash;
 
 	if (more > MEMORY_OF_SERVER && falls_short(h->memory, on_flash + more))
 		report_say(r, REPORT_NOTICE, "%s of memory is too little for %s whose index is on a spinning "

@@ -12,7 +12,7 @@ struct hardware_place { /* a directory */
 	uint64_t device, bytes; /* of its file system; 0 bytes: it was not measured */
 	uint64_t free;          /* likewise */
 	uint64_t drive;         /* the same for the partitions and logical volumes of one disk */
-	bool spins;
+	bool spins, flash;      /* neither: the kernel does not tell */
 };
 
 struct hardware_disk { /* of a core server */
@@ -32,6 +32,10 @@ struct hardware {
 	const struct map *map; /* the newest one that these servers have noted; NULL: none */
 };
 
+/* The memory for so many core servers that store `stored` bytes, of which `spinning` have their index on a
+ * spinning disk. */
+uint64_t hardware_memory(unsigned servers, uint64_t stored, uint64_t spinning);
+uint64_t hardware_index_bytes(uint64_t stored); /* to plan for journals and indexes */
 /* A sentence if the server's limit leaves a part of the disk unused, or NULL. mem_free() it. */
 char *hardware_cut_short(const struct hardware_disk *d);
 /* A sentence if the file system with the index of `d` is too small for the slow disks behind it, or NULL.
@@ -43,8 +47,9 @@ const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const 
 void hardware_judge(const struct hardware *h, struct report *r);
 
 /* --- hardware_sys.c --- */
-/* Its directory need not exist. Without `with_data` a data_directory is not touched, since its disk may hang.
- * The limit is that of a new server. */
+/* Its directory need not exist. Without `with_data` the disk with the data is not asked, since it may hang:
+ * a data_directory is left out, and a server without one gets only its device and drive. The limit is that of
+ * a new server. */
 bool hardware_measure(const struct config *core, bool with_data, struct hardware_disk *out);
 /* The servers are of any kind. One whose disk is beyond 16 TiB is asked for its limit. */
 void hardware_check(const struct config *servers, unsigned n, struct report *r);

@@ -58,21 +58,46 @@ static bool step_down(dev_t *device)
 	return found;
 }
 
-static bool spins(dev_t drive)
+/* '1' or '0'; EOF: not known. */
+static int rotational(dev_t drive)
 {
 	char path[PATH_MAX];
 	FILE *f;
-	bool rotational;
+	int digit;
 
 	block_path(drive, "queue/rotational", path);
 	f = fopen(path, "re");
-	rotational = f && fgetc(f) == '1';
+	digit = f ? fgetc(f) : EOF;
 	if (f)
 		fclose(f);
-	return rotational;
+	return digit;
 }
 
 /* --- a core server --- */
+
+/* `existing`: `dir`, or as much of that as exists. */
+static void describe_place(const char *dir, const char *existing, dev_t device, struct hardware_place *out)
+{
+	dev_t drive = major(device) ? device : mounts_source(existing, device);
+	int digit;
+
+	for (unsigned i = 0; i < LAYERS_MAX && step_down(&drive); i++)
+		continue;
+	digit = rotational(drive);
+	*out = (struct hardware_place){
+		.device = device, .drive = drive, .spins = digit == '1', .flash = digit == '0'};
+	snprintf(out->dir, sizeof(out->dir), "%s", dir);
+}
+
+static bool locate_place(const char *dir, struct hardware_place *out)
+{
+	dev_t device;
+
+	if (!files_find_device(dir, &device))
+		return false;
+	describe_place(dir, dir, device, out);
+	return true;
+}
 
 static bool measure_place(const char *dir, struct hardware_place *out)
 {
@@ -85,14 +110,9 @@ static bool measure_place(const char *dir, struct hardware_place *out)
 		at = dirname(at);
 	good = good && statvfs(at, &fs) == 0;
 	if (good) {
-		dev_t drive = major(st.st_dev) ? st.st_dev : mounts_source(at, st.st_dev);
-
-		for (unsigned i = 0; i < LAYERS_MAX && step_down(&drive); i++)
-			continue;
-		*out = (struct hardware_place){.device = st.st_dev, .drive = drive, .spins = spins(drive),
-		                               .bytes = (uint64_t)fs.f_blocks * fs.f_frsize,
-		                               .free = (uint64_t)fs.f_bavail * fs.f_frsize};
-		snprintf(out->dir, sizeof(out->dir), "%s", dir);
+		describe_place(dir, at, st.st_dev, out);
+		out->bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+		out->free = (uint64_t)fs.f_bavail * fs.f_frsize;
 	}
 	mem_free(path);
 	return good;
@@ -108,7 +128,7 @@ bool hardware_measure(const struct config *core, bool with_data, struct hardware
 	for (const struct config_here *here = core->here; here < core->here + core->servers; here++)
 		if (here->id == core->id)
 			memcpy(out->name, here->name, sizeof(out->name));
-	if (!measure_place(core->directory, &out->index))
+	if (!(with_data || out->split ? measure_place : locate_place)(core->directory, &out->index))
 		return false;
 	if (!out->split)
 		out->data = out->index;

@@ -47,11 +47,17 @@ void files_remove(const char *dir, const char *name); /* with all below it */
 /* False, silently, if it has more than lost+found and DISK_FORMATTING;
  * `one` is a name then. A missing directory is empty. */
 bool files_dir_is_empty(const char *dir, char one[256]);
-/* These two go by what exists of the paths, and follow links. */
+/* These four go by what exists of the paths, and follow links. */
 bool files_within(const char *inner, const char *outer); /* or the same */
 bool files_share_device(const char *a, const char *b);
+bool files_on_root_mount(const char *path); /* nothing is mounted at or above it, but for the root */
+bool files_find_device(const char *path, dev_t *out); /* from the kernel's cache; silent */
 bool files_have_identity(const struct config *server); /* its directory says that it is this server's */
 bool files_have_data_identity(const struct config *server); /* the same of its data_directory */
+/* Its directory has its index and its data, as without a data_directory. */
+bool files_have_whole_server(const struct config *server);
+/* Its two directories are from different formats. False if a label cannot be read. */
+bool files_are_of_two_stores(const struct config *server);
 bool files_move_is_unfinished(const struct config *server); /* that of disk move-index */
 /* The first line of a directory's identity, such as "core server 11 of cluster 1". False, silently: none. */
 bool files_read_owner(const char *dir, char out[FILES_OWNER_BYTES]);

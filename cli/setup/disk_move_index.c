@@ -4,6 +4,7 @@
 #include "cli/setup/disk.h"
 
 #include "common/base/mem.h"
+#include "common/server/data_dir.h"
 #include "cli/host/hardware.h"
 
 #include <stdio.h>
@@ -47,6 +48,18 @@ static void undo_places(struct disk *d)
 	mem_free(before);
 }
 
+static bool is_on_ssd(const struct disk *d)
+{
+	const char *dir = d->server.directory, *data = d->server.data_directory;
+
+	if (files_share_device(dir, data) && !mounts_is_mount_point(dir))
+		return setup_fail(
+			"nothing is changed, since %s is on the file system of %s: mount the SSD, and "
+			"repeat this command",
+			dir, data);
+	return files_exist(dir, DATA_DIR_MOVING) || slow_disk_has_ssd(dir);
+}
+
 /* Sets w->disk to the server as it will be. */
 static bool may_begin(struct disk_work *w, const char *dir, uint64_t *bytes)
 {
@@ -69,11 +82,8 @@ static bool may_begin(struct disk_work *w, const char *dir, uint64_t *bytes)
 		                  old->server.id);
 	snprintf(w->disk.server.directory, CONFIG_PATH_MAX, "%s", dir);
 	memcpy(w->disk.server.data_directory, data, CONFIG_PATH_MAX);
-	if (files_share_device(dir, data) && !mounts_is_mount_point(dir))
-		return setup_fail(
-			"nothing is changed, since %s is on the file system of %s: mount the SSD, and "
-			"repeat this command",
-			dir, data);
+	if (!is_on_ssd(d))
+		return false;
 	if (!files_dir_is_empty(dir, one))
 		return setup_fail(
 			"%s is not empty (%s), and nothing is overwritten: name a directory of its own "
@@ -82,10 +92,27 @@ static bool may_begin(struct disk_work *w, const char *dir, uint64_t *bytes)
 	return is_stopped(d) && fits(d, bytes) && slow_disk_judge_ssd(w->s, w->status, &d->server, 0);
 }
 
-static bool may_go_on(const struct disk *d)
+/* The configuration may have been edited by hand, so it does not show that a move was ever judged. */
+static bool may_leave_old(struct disk_work *w)
 {
+	const struct disk *d = &w->disk;
+
+	return (slow_disk_has_level(w->status) && disk_has_own_place(w->s, d->server.directory, d->server.id) &&
+	        is_on_ssd(d) && slow_disk_judge_ssd(w->s, w->status, &d->server, 0)) ||
+	       setup_fail("core server %" PRIu32 " is still whole in %s. To run it as before, make that its "
+	                  "directory again, and take data_directory out of its configuration",
+	                  d->server.id, d->server.data_directory);
+}
+
+static bool may_go_on(struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+
 	if (!mounts_have_both(d->server.directory, d->server.data_directory))
 		return false;
+	undo_places(&w->old);
+	if (!w->old.server.data_directory[0])
+		return is_stopped(d) && may_leave_old(w);
 	if (files_move_is_unfinished(&d->server))
 		return is_stopped(d);
 	return disk_is_formatted(d) ||
@@ -122,7 +149,7 @@ static enum ctl_exit move_index(struct disk_work *w)
 	w->disk = w->old;
 	memcpy(given_up, d->server.directory, sizeof(given_up));
 	begun = d->server.data_directory[0] && dir[0] == '/' && disk_same_place(dir, d->server.directory);
-	if (begun ? !may_go_on(d) : !may_begin(w, dir, &bytes))
+	if (begun ? !may_go_on(w) : !may_begin(w, dir, &bytes))
 		return CTL_FAILED;
 	if (begun && !files_move_is_unfinished(&d->server) && disk_is_in_use(w)) {
 		setup_say(s, "nothing to do: %s is core server %" PRIu32 " already", disk_places(d),

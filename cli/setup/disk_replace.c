@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #define REPEAT "disk replace has not finished: repeat it, and it goes on"
+#define SEE_REMOUNT "in the configuration and in its unit's drop-in, and start it; see how-to/replace-a-disk.md"
 #define STOPS_WITHIN_S 60u
 #define UNWELL_STOPS_WITHIN_S 2u
 
@@ -296,6 +297,23 @@ static bool changes_place(const struct replacement *r)
 	       strcmp(r->old.server.data_directory, r->disk.server.data_directory) != 0;
 }
 
+/* The places of `d` may be those of disks that were only mounted elsewhere. */
+static bool is_incomplete(const struct disk *d)
+{
+	const struct config *server = &d->server;
+
+	if (files_have_whole_server(server))
+		return setup_fail("%s has both the index and the data of core server %" PRIu32 ", and nothing "
+		                  "is overwritten. Give %s that directory and no data_directory, " SEE_REMOUNT,
+		                  server->directory, server->id, d->name);
+	if (disk_is_formatted(d) && !files_are_of_two_stores(server))
+		return setup_fail("%s has the index of core server %" PRIu32 " and %s its data, so it needs no "
+		                  "rebuild, and nothing is overwritten. Give %s these as directory and "
+		                  "data_directory, " SEE_REMOUNT,
+		                  server->directory, server->id, server->data_directory, d->name);
+	return true;
+}
+
 /* Each of the two is empty, or has what is left of this server. */
 static bool may_format_both(const struct disk *d)
 {
@@ -304,6 +322,9 @@ static bool may_format_both(const struct disk *d)
 
 	if (files_exist(dir, DISK_FORMATTING))
 		return disk_may_format(d, "mount an empty disk there");
+	if (files_have_data_identity(&d->server) && !files_have_identity(&d->server) &&
+	    !(mounts_have_both(dir, data) && slow_disk_has_ssd(dir)))
+		return false;
 	return slow_disk_is_mounted(dir, data) &&
 	       (files_have_data_identity(&d->server) || slow_disk_is_empty(data)) &&
 	       (files_have_identity(&d->server) || files_dir_is_empty(dir, one) ||
@@ -334,7 +355,8 @@ static bool may_replace(struct disk_work *w, const struct replacement *r)
 			r->old.server.directory, d->server.id, d->name, d->name);
 	if (!d->server.data_directory[0])
 		return disk_may_format(d, "mount an empty disk there");
-	return may_format_both(d) && (!changes_place(r) || slow_disk_judge_ssd(w->s, w->status, &d->server, 0));
+	return slow_disk_has_level(w->status) && is_incomplete(d) && may_format_both(d) &&
+	       (!changes_place(r) || slow_disk_judge_ssd(w->s, w->status, &d->server, 0));
 }
 
 static void say_replacement(const struct disk_work *w, const struct replacement *r)
@@ -612,6 +634,14 @@ static enum ctl_exit replace_one(struct disk_work *w, struct replacements *all)
 		return CTL_FAILED;
 	if (dir && !is_place_of(&w->old, dir) && !is_place_of(&w->old, data))
 		return in_other_place(w, dir);
+	if (dir && !data && !disk_same_place(dir, w->old.server.directory)) {
+		(void)setup_fail("nothing is changed: %s is the data_directory of core server %" PRIu32 ", and "
+		                 "cannot take its index too. To rebuild it in its two places, run distcloud "
+		                 "disk replace %s. For a server without an SSD, mount an empty disk on another "
+		                 "directory, and name that",
+		                 dir, w->old.server.id, w->old.name);
+		return CTL_FAILED;
+	}
 	r->old = r->disk = w->old;
 	all->n = 1;
 	return !data || choose_places(w, &r->disk, dir, data) ? in_place(w, all) : CTL_FAILED;
@@ -626,6 +656,10 @@ static enum ctl_exit replace(struct disk_work *w)
 	if (c->arguments[1] || ctl_has(c, &setup_data_on) || disk_find(w->s, c->arguments[0], &w->old) ||
 	    !find_behind_ssd(w->s, c->arguments[0], &all))
 		code = replace_one(w, &all);
+	else if (all.n > 0 && !mounts_is_mount_point(c->arguments[0]))
+		(void)setup_fail("nothing is changed, since no SSD is mounted on %s: mount it, and repeat this "
+		                 "command. If that is no mount point, name the servers one by one",
+		                 ctl_shown(c->arguments[0]));
 	else if (all.n > 0)
 		code = in_place(w, &all);
 	else

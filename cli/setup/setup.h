@@ -82,6 +82,9 @@ void install_say_without_systemd(const struct setup *s);
 /* --- slow_disk.c: core servers with their data on a slow disk, and journal and index on an SSD --- */
 bool slow_disk_has_level(const struct cluster_status *status);
 bool slow_disk_is_mounted(const char *dir, const char *data); /* both */
+/* Before a step that cannot be undone: refuses a `dir` on the root file system, where an SSD that /etc/fstab
+ * does not name may be missing. */
+bool slow_disk_has_ssd(const char *dir);
 bool slow_disk_is_empty(const char *data);
 /* Warns of a small SSD, and refuses one that two replicas of a block could share unless that is accepted.
  * `changed` is a core server as it will be; NULL: all of the configuration are new. `goes` is one that it

@@ -40,6 +40,17 @@ bool slow_disk_is_mounted(const char *dir, const char *data)
 		       data, on_root ? "/" : dir);
 }
 
+/* An empty directory proves nothing, since ZFS and mount units leave one. Nor does --accept-less-safety, which
+ * small clusters need for another reason. */
+bool slow_disk_has_ssd(const char *dir)
+{
+	return !files_on_root_mount(dir) ||
+	       setup_fail("nothing is changed, since %s is on the root file system: mount the SSD, and repeat "
+	                  "this command. If the root disk is the SSD, first make that directory or the one "
+	                  "above it a mount point, with mount --bind DIRECTORY DIRECTORY",
+	                  dir);
+}
+
 bool slow_disk_is_empty(const char *data)
 {
 	char one[256], owner[FILES_OWNER_BYTES];
@@ -112,9 +123,9 @@ bool slow_disk_replicas_lie_apart(struct setup *s, const struct cluster_status *
 }
 
 /* With `changed` first. The disk with a stopped server's data may hang, so the cluster tells its size.
- * mem_free() the result. */
+ * `all`: also the stopped servers without a data_directory. mem_free() the result. */
 static struct hardware *measure_machine(const struct setup *s, const struct cluster_status *status,
-                                        const struct config *changed, server_id_t goes)
+                                        const struct config *changed, server_id_t goes, bool all)
 {
 	struct hardware *h = mem_new(sizeof(*h));
 
@@ -125,7 +136,7 @@ static struct hardware *measure_machine(const struct setup *s, const struct clus
 		const bool stopped = entry && !server_runs(entry);
 
 		if (!server || server->id == goes || (changed && server->id == changed->id) ||
-		    (stopped && !server->data_directory[0]) ||
+		    (stopped && !server->data_directory[0] && !all) ||
 		    !hardware_measure(server, !stopped, &h->disk[h->disks]))
 			continue;
 		if (stopped)
@@ -153,7 +164,7 @@ static void warn_of_size(const struct setup *s, const struct hardware *h, unsign
 void slow_disk_warn_of_ssd(const struct setup *s, const struct cluster_status *status,
                            const struct config *server)
 {
-	struct hardware *h = measure_machine(s, status, server, 0);
+	struct hardware *h = measure_machine(s, status, server, 0, false);
 
 	warn_of_size(s, h, MIN(h->disks, 1u));
 	mem_free(h);
@@ -180,7 +191,7 @@ static bool may_share(struct setup *s, const struct hardware_disk *d, const stru
 bool slow_disk_judge_ssd(struct setup *s, const struct cluster_status *status, const struct config *changed,
                          server_id_t goes)
 {
-	struct hardware *h = measure_machine(s, status, changed, goes);
+	struct hardware *h = measure_machine(s, status, changed, goes, !changed || changed->data_directory[0]);
 	const unsigned disks = changed ? MIN(h->disks, 1u) : h->disks;
 	const struct hardware_disk *sharing = NULL;
 	bool good;

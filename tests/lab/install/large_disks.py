@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install import cities as world
-from lab.install.administering import CONFIG
+from lab.install.administering import CONFIG, NO
 from lab.install.bootstrapped import three
 from lab.install.cities import expect, tokens_in
 from cluster import wait_for
@@ -48,6 +48,10 @@ def test(cities):
     first.soon_says("distcloud upgrade --finish", "level 29")
     first.healthy(7)
     check_says(second, CUT)
+    for rotational in (1, 0):
+        said = second.run("unshare -m sh -ec 'mount -t tmpfs sys /sys; q=/sys/dev/block/$(mountpoint -d /srv/large)/queue; "
+                          f"mkdir -p $q; echo {rotational} >$q/rotational; distcloud disk grow core'", NO)
+        expect("of memory instead of 5.0 GiB" in said and ("instead of 65.0 GiB" in said) == bool(rotational), said)
     second.run("distcloud disk grow --yes core")
     check_says(second)
     expect("22.0 TiB" not in third.run(f"distcloud join {tokens[1]} --data /srv/large/a"), "a new server is told of a limit")

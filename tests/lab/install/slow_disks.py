@@ -5,6 +5,8 @@ usage: slow_disks.py BINDIR DIRECTORY [PART]
 
 Without PART:  one machine: bootstrap, disk add, disk move-index, disk list, check and leave
 PART instead:  refusals  missing mounts, foreign disks, a shared or small SSD, an earlier level, and what check says
+               mounts    disks that are mounted elsewhere or not at all, and an SSD that is the root disk
+               by_hand   disk move-index with a configuration that was edited by hand, and with a server's own file
                kills     disk add and disk move-index are killed and repeated
                replace   three machines of one site lose a slow disk, and then an SSD with two servers
 """
@@ -164,6 +166,92 @@ def refusals(cities):
     level_is_too_low(cities)
 
 
+# --- mounts ---
+
+def disks_are_mounted_elsewhere(host):
+    replace = f"distcloud disk replace --yes --accept-loss {ACCEPT} core"
+    host.run("mkdir /srv/hdd9 /mnt/ssd9; mount --move /srv/hdd1 /srv/hdd9")
+    host.says("distcloud check", "mounted elsewhere now, correct the configuration and the unit's drop-in")
+    refused(host, f"{replace} --data-on /srv/hdd9", "needs no rebuild", "drop-in")
+    mount_disks(host, "hdd1")
+    refused(host, f"{replace} /srv/hdd1", "/srv/hdd1 is the data_directory of core server 11")
+    host.run("umount /srv/hdd1; mount --move /srv/hdd9 /srv/hdd1; mount --move /mnt/ssd /mnt/ssd9")
+    host.says("distcloud check", "does not have the index", "mounted elsewhere now")
+    refused(host, f"{replace} /mnt/ssd9/core --data-on /srv/hdd1", "needs no rebuild", "drop-in")
+    # The SSD is in no /etc/fstab. A dataset of ZFS leaves an empty directory.
+    for _ in range(2):
+        refused(host, replace, "/mnt/ssd/core is on the root file system")
+        refused(host, replace.replace(" core", " /mnt/ssd"), "no SSD is mounted on /mnt/ssd")
+        host.run("mkdir -p /mnt/ssd/core")
+    host.run("mount --move /mnt/ssd9 /mnt/ssd")
+
+
+def mounts(cities):
+    host = alone(cities, "hdd1")
+    host.run("distcloud bootstrap --data /srv/hdd1; mkdir /mnt/ssd")
+    store(host)
+    host.stop("core")
+    move = f"distcloud disk move-index --yes {ACCEPT} core /mnt/ssd/core"
+    refused(host, move, "is on the root file system", "mount --bind")
+    host.run(f"mount --bind /mnt/ssd /mnt/ssd; {move}")
+    host.stop("core")
+    host.run("umount /mnt/ssd; mv /mnt/ssd /mnt/files; mkdir /mnt/ssd; mount --bind /mnt/files /mnt/ssd")
+    disks_are_mounted_elsewhere(host)
+    host.run("distcloud disk add --yes /srv/hdd1")
+    compare(host)
+    host.stop("core")
+    host.run("rm -r /mnt/ssd/core")
+    refused(host, "distcloud disk replace --accept-loss /mnt/ssd", "its old data in /srv/hdd1 is erased", well=NO)
+
+
+# --- configurations that were written by hand ---
+
+def give_places(host, directory, data):
+    host.run(f"cp {CONFIG} /run/before; printf '[server core]\\ndirectory = {directory}\\ndata_directory = {data}\\n' >>{CONFIG}")
+
+
+def edited_too_early(cities):
+    host = cities.installed("old", "198.51.100.10")
+    host.unpack(os.path.join(cities.bindir, "previous-level"), "distcloud-hint", os.path.dirname(host.run("command -v distcloud-hint")))
+    mount_disks(host, "ssd", "hdd1")
+    host.run("distcloud bootstrap --data /srv/hdd1")
+    host.stop("core")
+    give_places(host, "/srv/ssd/core", "/srv/hdd1")
+    refused(host, "distcloud disk move-index --yes core /srv/ssd/core", "needs level 29", "still whole in /srv/hdd1")
+
+
+def by_hand(cities):
+    host = alone(cities, "ssd", "other", "hdd1", "hdd2")
+    host.run("distcloud bootstrap --data /srv/hdd1")
+    store(host)
+    host.run("distcloud disk add --yes /srv/ssd/plain")
+    for name in ("core", "core2"):
+        host.stop(name)
+    wait_for("both to be down", lambda: all(row["state"] != "up" for row in host.json("disk list")), 60, 0.3)
+    move = "distcloud disk move-index --yes core /srv/ssd/core"
+    for command in (move, "distcloud disk add --yes /srv/ssd/core3 --data-on /srv/hdd2"):
+        refused(host, command, SHARED, "with core2")
+    give_places(host, "/srv/ssd/core", "/srv/hdd1")
+    refused(host, move, SHARED, "still whole in /srv/hdd1")
+    host.run(f"cp /run/before {CONFIG}")
+    give_places(host, "/srv/hdd1", "/srv/hdd2")
+    host.says("distcloud check", "take data_directory out")
+    refused(host, "distcloud disk replace --yes --accept-loss core", "has both the index and the data")
+    host.run(f"cp /run/before {CONFIG}; distcloud disk add --yes /srv/ssd/plain")
+
+    own = f"{os.path.dirname(CONFIG)}/core.conf"
+    host.write(own, host.run(f"sed '/^.machine.$/,$d' {CONFIG}") +
+               "[server]\nid = 11\nkind = core\nlisten = 192.0.2.10:7100\ndirectory = /srv/hdd1\n")
+    move = move.replace("/srv/ssd", "/srv/other")
+    host.says(move, "core server 11 runs, with its journal and index in")
+    host.says(f"cat {own}; cmp /run/before {CONFIG}", "\ndirectory = /srv/other/core\n", "\ndata_directory = /srv/hdd1\n")
+    is_split(host, "core", "/srv/other/core", "/srv/hdd1")
+    host.says(move, "nothing to do")
+    host.healthy(4)
+    compare(host)
+    edited_too_early(cities)
+
+
 # --- kills ---
 
 def is_half_moved(host, directory):
@@ -263,4 +351,5 @@ def replace(cities):
 
 
 if __name__ == "__main__":
-    sys.exit(world.main({"": story, "refusals": refusals, "kills": kills, "replace": replace}["".join(sys.argv[3:])]))
+    PARTS = {"": story, **{part.__name__: part for part in (refusals, mounts, by_hand, kills, replace)}}
+    sys.exit(world.main(PARTS["".join(sys.argv[3:])]))

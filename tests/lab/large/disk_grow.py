@@ -91,7 +91,8 @@ def test(cluster):
     for wrong in ("core9", 99, cluster.of("hint")[0].id):
         grow(cluster, wrong, "is no core server's id", well=2)
     grow(cluster, full.id, "nothing to do", "the capacity in its configuration")
-    grow(cluster, first.id, "from 16.0 TiB to 48.0 TiB", "move to it", "13.0 GiB of memory", "add --yes", well=1, yes=False)
+    grow(cluster, first.id, "from 16.0 TiB to 48.0 TiB", "move to it", "13.0 GiB of memory",
+         "spinning disk it needs 193", "instead of 65.0 GiB", "disk move-index", "add --yes", well=1, yes=False)
     has(cluster, old)
     cluster.distcloud("rebalance", "stop")
     expect(to_spread(cluster) == 0, "files move already")

@@ -41,7 +41,8 @@ def test(cluster):
     core.directory, core.options["data_directory"] = core.directory + "-ssd", core.directory
     core.write_config()
     upgrading.install(core, "new")
-    run([core.program(), "--config", core.config, "--move-index"])
+    said = run([core.program(), "--config", core.config, "--move-index"])
+    expect("serves only at level 29" in said, f"the move does not warn: {said}")
     old_program_refuses(core)
     core.start()
     wait_for(f"{core} to say that it waits", lambda: said_since_start(core, "core.level"), 60)
