@@ -318,7 +318,7 @@ TESTS = [
     *script("install/slow_disks.py",
             quick("slow_disks", 10, "disks"),
             *(full(f"slow_disks_{part}", 40, words=part, megabytes=3000)
-              for part in ("refusals", "kills", "replace", "mounts", "by_hand")),
+              for part in ("refusals", "kills", "replace", "elsewhere", "mounts", "by_hand")),
             needs="loop strace"),
     *script("install/ipv6.py", full("ipv6", 40), needs="loop tun"),
     *script("install/how_to.py",

@@ -9,6 +9,7 @@ PART instead:  refusals  missing mounts, foreign disks, a shared or small SSD, a
                by_hand   disk move-index with a configuration that was edited by hand, and with a server's own file
                kills     disk add and disk move-index are killed and repeated
                replace   three machines of one site lose a slow disk, and then an SSD with two servers
+               elsewhere the new disks of such machines are mounted on other directories
 """
 
 import os
@@ -311,7 +312,8 @@ def loses(host, disk, *names):
         row["state"] != "up" for row in host.json("disk list") if row["machine"] == host.name and row["name"] in names), 60, 0.3)
 
 
-def replace(cities):
+def one_site(cities):
+    """Returns the first machine, and the third, which has two slow disks."""
     first, second, third = hosts = three(cities)
     for host in hosts:
         mount_disks(host, "ssd", "hdd1", "hdd2")
@@ -323,6 +325,11 @@ def replace(cities):
     expect("one SSD" not in third.run("distcloud check"), "check warns with three machines")
     row = next(row for row in first.json("disk list") if row["id"] == 32)
     expect((row["directory"], row["data_directory"]) == ("/srv/ssd/core2", "/srv/hdd2"), str(row))
+    return first, third
+
+
+def replace(cities):
+    first, third = one_site(cities)
     writer = Writer(first, "w")
 
     loses(third, "hdd2", "core2")
@@ -338,7 +345,12 @@ def replace(cities):
     killed_when(third, command, "[ -e /srv/ssd/core2/identity ]")
     third.says(command, "core server 31 ", "core server 32 ", "has its data again")
     first.healthy(10)
+    writer.finish(third)
 
+
+def elsewhere(cities):
+    first, third = one_site(cities)
+    writer = Writer(first, "w")
     loses(third, "hdd2", "core2")
     mount_disks(third, "hdd3", "hdd4")
     third.says("distcloud disk replace --yes core2 --data-on /srv/hdd3", "has its data again")
@@ -351,5 +363,5 @@ def replace(cities):
 
 
 if __name__ == "__main__":
-    PARTS = {"": story, **{part.__name__: part for part in (refusals, mounts, by_hand, kills, replace)}}
+    PARTS = {"": story, **{part.__name__: part for part in (refusals, mounts, by_hand, kills, replace, elsewhere)}}
     sys.exit(world.main(PARTS["".join(sys.argv[3:])]))
