@@ -195,13 +195,29 @@ static bool may_be_formatted(const struct config *core)
 	return files_exist(core->directory, "identity") || errno != ENOENT;
 }
 
+/* Its path then leads to another file system, whose figures would mislead. `check` names the missing disk. */
+static bool lacks_a_disk(const struct config *core)
+{
+	char *ssd, *slow;
+	bool lacks;
+
+	if (!core->data_directory[0])
+		return false;
+	ssd = mounts_missing(core->directory);
+	slow = mounts_missing(core->data_directory);
+	lacks = ssd || slow || files_have_identity(core) != files_have_data_identity(core);
+	mem_free(slow);
+	mem_free(ssd);
+	return lacks;
+}
+
 void hardware_check(const struct config *servers, unsigned n, struct report *r)
 {
 	struct hardware h = {.memory = memory_bytes()};
 	struct notes notes = {0};
 
 	for (const struct config *c = servers; c < servers + n && h.disks < ARRAY_LEN(h.disk); c++) {
-		if (c->kind != SERVER_CORE || !hardware_measure(c, true, &h.disk[h.disks]))
+		if (c->kind != SERVER_CORE || lacks_a_disk(c) || !hardware_measure(c, true, &h.disk[h.disks]))
 			continue;
 		if (h.disk[h.disks].data.bytes > CAPACITY_MAX && may_be_formatted(c))
 			ask_for_limit(r->path, c, &h.disk[h.disks]);

@@ -99,18 +99,21 @@ void user_release(const char *name)
 	mem_free(dir);
 }
 
+/* If one of two disks is missing, systemd starts the server all the same, which then says which one it is. */
 static bool write_directories(const char *name, const struct config *server)
 {
 	const bool split = server->data_directory[0] != '\0';
 	char *dir = drop_ins(name), *file = mem_printf("%s/" DIRECTORY_FILE, dir);
 	char *paths = mem_printf("%s%s%s", server->directory, split ? " " : "", server->data_directory);
+	char *bound = split ? mem_printf("-%s -%s", server->directory, server->data_directory) : NULL;
 	char *text = mem_printf("# The only %s.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nBindPaths=%s\n",
 	                        split ? "directories that this server may write. Change them if one moves"
 	                              : "directory that this server may write. Change it if that moves",
-	                        paths, paths);
+	                        paths, split ? bound : paths);
 	const bool good = files_write(file, text, strlen(text), 0644);
 
 	mem_free(text);
+	mem_free(bound);
 	mem_free(paths);
 	mem_free(file);
 	mem_free(dir);

@@ -49,7 +49,7 @@ def is_split(host, name, ssd, slow):
     expect(host.run(f"find {ssd} {slow} -name lost+found -prune -o ! -user distcloud -print") == "", "root owns a part")
     expect(host.run(f"ps -o user:20= $(cat /run/distcloud/{name}.pid)").strip() == "distcloud", "it runs as root")
     host.says(f"cat /etc/systemd/system/distcloud@{name}.service.d/10-directory.conf",
-              f"RequiresMountsFor={ssd} {slow}\n", f"BindPaths={ssd} {slow}\n")
+              f"RequiresMountsFor={ssd} {slow}\n", f"BindPaths=-{ssd} -{slow}\n")
 
 
 def store(host):
@@ -130,6 +130,7 @@ def disks_go_missing(host):
     host.stop("core2")
     host.run("mkdir /srv/aside; mount --move /srv/hdd2 /srv/aside")
     host.says("distcloud check", "/srv/hdd2 does not have the data of core server 12")
+    expect("larger SSD" not in host.run("distcloud check"), "check measures the file system below the mount point")
     refused(host, "distcloud disk add --yes /srv/ssd/core2", "/srv/hdd2 belongs to core server 12, whose data is not there")
     host.run("echo '/dev/sdy /srv/hdd2 ext4 nofail 0 0' >>/etc/fstab")
     host.says("distcloud check", "the slow disk for /srv/hdd2 is not mounted")
