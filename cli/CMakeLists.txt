@@ -2,7 +2,7 @@ if(TARGET dc_net)
 	# A new command needs no line here. A test that defines ask() itself is linked without rpc/ask_uv.c.
 	file(GLOB sources CONFIGURE_DEPENDS *.c */*.c)
 	list(FILTER sources EXCLUDE REGEX "/main\\.c$")
-	dc_library(dc_ctl ${sources} LIBS dc_problems dc_state_dir dc_tls dc_admin dc_config dc_wire dc_net dc_sync_time
+	dc_library(dc_ctl ${sources} LIBS dc_state_dir dc_tls dc_admin dc_config dc_wire dc_net dc_sync_time
 		dc_catalog dc_kv_lmdb dc_store dc_notes dc_restore dc_release PkgConfig::JANSSON)
 	dc_executable(distcloud main.c LIBS dc_ctl)
 	dc_install(distcloud distcloud.8)

@@ -26,7 +26,7 @@ function(dc_release name kind level)
 endfunction()
 dc_release(dc_release STATIC WIRE_LEVEL)
 
-foreach(dir tls net session config disk server)
+foreach(dir admin tls net session config disk server)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()

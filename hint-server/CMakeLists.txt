@@ -1,4 +1,4 @@
-foreach(dir problems catalog raft quorum monitor web)
+foreach(dir catalog raft quorum monitor web)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()

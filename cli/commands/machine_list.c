@@ -4,7 +4,7 @@
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/problems/codec.h"
+#include "common/admin/status/codec.h"
 
 #include <stdio.h>
 

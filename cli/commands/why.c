@@ -7,7 +7,7 @@
 #include "common/locks/qemu.h"
 #include "common/nbd/protocol.h"
 #include "common/server/admin.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #include <stdarg.h>
 #include <stdio.h>

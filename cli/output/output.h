@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
-#include "hint-server/problems/status.h"
+#include "common/admin/status/status.h"
 
 enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with a message */
 

@@ -5,7 +5,7 @@
 #include "cli/base/command.h"
 #include "cli/rpc/ask.h"
 #include "common/tls/keyring.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 /* --- leader.c, ask_all.c --- */
 /* Asks the catalog's leader through the first hint server that answers, until c->timeout is over;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
-#include "hint-server/problems/status.h"
+#include "common/admin/status/status.h"
 
 /* The whole answer of the verb "trash-list", for a path from the datastore's root, or NULL for all. Returns
  * NULL, with a message, if there is none. */

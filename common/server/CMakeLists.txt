@@ -1,4 +1,3 @@
-dc_library(dc_admin admin.c LIBS dc_wire PkgConfig::JANSSON)
 dc_library(dc_state_dir state_dir_sys.c data_dir_sys.c dir_lock_sys.c serving_sys.c LIBS dc_config dc_file_system)
 dc_library(dc_service service_sys.c LIBS dc_base)
 dc_library(dc_sync_time sync_time_sys.c LIBS dc_base)

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "common/stats/report.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #define SUMMARY_CHECKS_MAX 12u
 #define SUMMARY_SCHEDULES_MAX 5u

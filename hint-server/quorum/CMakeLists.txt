@@ -25,5 +25,5 @@ dc_library(dc_quorum
 	requests/last_known.c requests/schedules.c requests/time_slice.c
 	sessions/clock_skew.c sessions/data_space.c sessions/disk_positions.c sessions/duplicate_ids.c
 	sessions/evidence.c sessions/machines.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c
-	LIBS dc_raft dc_problems dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON
+	LIBS dc_raft dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON
 	PkgConfig::XXHASH)

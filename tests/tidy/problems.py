@@ -8,7 +8,7 @@ import glob
 import re
 import sys
 
-TABLE, MANUAL = "hint-server/problems/table.h", "docs/reference/problems.md"
+TABLE, MANUAL = "common/admin/status/table.h", "docs/reference/problems.md"
 STRINGS = r'((?:"[^"]*"\s*)+)'
 ROW = re.compile(rf'X\((\w+),\s*"([^"]+)",\s*(\w+),\s*(\w+),\s*{STRINGS},\s*{STRINGS}\)')
 STEADY = {"server", "peer", "id", "host", "retire", "site", "name", "other", "detail"}
@@ -57,7 +57,7 @@ def faults(root):
     if len(rows) != len(re.findall(r"\bX\(", table)):
         yield f"{TABLE}: a row cannot be read"
     listed = {m[1]: m[0] for m in re.finditer(r"(?m)^- \*\*`([\w-]+)`\*\*.*\n", read(f"{root}/{MANUAL}"))}
-    source = "".join(read(path) for top in ("hint-server", "cli")
+    source = "".join(read(path) for top in ("common/admin", "hint-server", "cli")
                      for path in glob.glob(f"{root}/{top}/**/*.c", recursive=True))
     for row in rows:
         name, code, severity, _, text, _ = row

@@ -10,7 +10,7 @@ import os
 import re
 import sys
 
-CODEC, TABLE = "hint-server/problems/codec.c", "hint-server/problems/table.h"
+CODEC, TABLE = "common/admin/status/codec.c", "common/admin/status/table.h"
 TOKEN = re.compile(r"""/\*.*?\*/|'(?:\\.|[^'])+'|"(?:\\.|[^"\\])*"|\w+\s*\(|[()]""", re.S)
 COMPARES = re.compile(r"\w*cmp|json_equal|\w*_is|\w*_eq|(\w+_)?(is|has|same)_\w+")
 # Words that also mean other things count only if their line says what they are.
@@ -61,7 +61,7 @@ def faults(root):
         for path in sorted(glob.glob(f"{root}/{top}/**/*.[ch]", recursive=True)):
             name = os.path.relpath(path, root)
             for line, word in compared(read(path), names) if name != CODEC else ():
-                yield f"{name}:{line}: {word} is compared as a string: use its enum of hint-server/problems/status.h"
+                yield f"{name}:{line}: {word} is compared as a string: use its enum of common/admin/status/status.h"
 
 
 if __name__ == "__main__":

@@ -94,7 +94,7 @@ def check_file(path, raw):
     lines, code = raw.split("\n"), text.split("\n")
     if len(lines) > FILE_MAX:
         yield 1, f"{len(lines)} lines: one file, one purpose"
-    if path.endswith(".h") and len(lines) > HEADER_MAX and not path.endswith("problems/table.h"):  # only rows
+    if path.endswith(".h") and len(lines) > HEADER_MAX and not path.endswith("status/table.h"):  # only rows
         yield 1, f"header of {len(lines)} lines"
     if path.endswith(".h") and "#pragma once" not in raw:
         yield 1, "no #pragma once"

@@ -4,7 +4,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/senders.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/admin/private.h"
 
 static uint64_t number(const json_t *args, const char *key)

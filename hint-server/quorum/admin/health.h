@@ -1,7 +1,7 @@
 /* Finds the problems of the cluster. Each is a row of problems/table.h. */
 #pragma once
 
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/hint.h"
 
 #define FILES_COUNTED_MAX 20000u /* at 2 us each, while others wait */

@@ -1,7 +1,7 @@
 /* The inside of admin/. */
 #pragma once
 
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/state.h"
 
 /* --- admin.c --- */

@@ -1,7 +1,7 @@
 /* Finishes an upgrade: raises the level when every server knows the new one (node/level.c). */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/admin/private.h"
 
 #define REFUSED_SHOWN_FOR (5 * NSEC_SEC) /* it connects again every second */

@@ -5,7 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/leases/private.h"
 
 #define TURN (60 * NSEC_SEC)

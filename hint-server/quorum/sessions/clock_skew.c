@@ -1,7 +1,7 @@
 /* Clocks that differ, for `distcloud status`. Files get their times from the access servers' clocks; if
  * one is an hour wrong, times jump back and forth. Schedules of snapshots go by their median. */
 #include "common/base/mem.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/state.h"
 
 #include <stdlib.h>

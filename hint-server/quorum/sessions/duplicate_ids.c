@@ -11,7 +11,7 @@
  * so the leader knows of them. A new directory therefore waits up to one session length. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 #include "hint-server/quorum/state.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Problems of hint-server/problems/table.h are made on machines. Each remedy is taken from status and carried out in its
+"""Problems of common/admin/status/table.h are made on machines. Each remedy is taken from status and carried out in its
 own words, and the problem has to end.
 
 usage: status_remedies.py BINDIR DIRECTORY PART

@@ -5,7 +5,7 @@
 
 #include "cli/notify/message.h"
 #include "common/base/mem.h"
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #define MINUTE 60000
 #define LOOK_MS 30000

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hint-server/catalog/rebuild.h"
-#include "hint-server/problems/status.h"
+#include "common/admin/status/status.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_rebuilds.h"
 #include "tests/sim/scenarios/local/steps.h"

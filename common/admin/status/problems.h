@@ -4,7 +4,7 @@
  * Whoever finds one adds it to the lists of a status (status.h). */
 #pragma once
 
-#include "hint-server/problems/codec.h"
+#include "common/admin/status/codec.h"
 
 #define EVENT_SHOWN_MINUTES (24 * 60) /* the warning of something that is over */
 

@@ -1,6 +1,6 @@
 /* Warnings that only a server itself knows of. `distcloud status` asks the servers, and the leader has their
  * reports for the page and the metrics. */
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* The memory of a status, and finding its entries. */
-#include "hint-server/problems/status.h"
+#include "common/admin/status/status.h"
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"

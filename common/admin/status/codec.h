@@ -1,7 +1,7 @@
 /* A status as JSON, and the names of its states. No other file knows these names. Pure. */
 #pragma once
 
-#include "hint-server/problems/status.h"
+#include "common/admin/status/status.h"
 
 #define HEALTH_WELL "healthy"
 #define HEALTH_DEGRADED "degraded: "

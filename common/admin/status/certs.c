@@ -1,6 +1,6 @@
 /* Warnings about certificates. `distcloud status` asks the servers what they have, and the leader has their
  * reports for the page and the metrics. */
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #include "common/base/mem.h"
 

@@ -1,4 +1,4 @@
-#include "hint-server/problems/codec.h"
+#include "common/admin/status/codec.h"
 
 #include "common/server/admin.h"
 

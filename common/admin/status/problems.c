@@ -1,5 +1,5 @@
 /* Words a problem by its row, and adds it to a status. */
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #include <stdio.h>
 

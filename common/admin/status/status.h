@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "common/topology/hint_list.h"
-#include "hint-server/problems/table.h"
+#include "common/admin/status/table.h"
 
 /* --- names --- */
 

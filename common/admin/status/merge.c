@@ -1,5 +1,5 @@
 /* A dead machine or site is one problem, however many servers it has. */
-#include "hint-server/problems/problems.h"
+#include "common/admin/status/problems.h"
 
 #include "common/base/mem.h"
 
