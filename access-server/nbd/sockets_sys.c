@@ -11,8 +11,8 @@
 #include "access-server/nbd/peers.h"
 #include "common/base/descriptors.h"
 #include "common/config/config.h"
-#include "common/nbd/protocol.h"
 #include "common/tls/digest.h"
+#include "common/wire/nbd_protocol.h"
 
 #define HASH_BYTES 12
 #define NOTES "writers"

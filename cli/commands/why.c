@@ -1,13 +1,13 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
-#include "cli/commands/why.h"
 #include "cli/commands/durability.h"
+#include "cli/commands/why.h"
 #include "cli/host/system.h"
 
-#include "common/base/mem.h"
-#include "common/locks/qemu.h"
-#include "common/nbd/protocol.h"
-#include "common/server/admin.h"
 #include "common/admin/status/problems.h"
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "common/wire/nbd_protocol.h"
+#include "common/wire/qemu_locks.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
-#include "common/nbd/protocol.h"
+#include "common/wire/nbd_protocol.h"
 
 /* An export, and where to ask for it. */
 struct nbd_image {

@@ -5,8 +5,8 @@
  * ENOTTY: this is no mount of distcloud, or one of a release without snapshots. */
 #pragma once
 
-#include "common/listings/last_known.h"
-#include "common/listings/schedule_pages.h"
+#include "common/wire/listings/last_known.h"
+#include "common/wire/listings/schedule_pages.h"
 #include "common/wire/snapshot.h"
 
 #include <linux/ioctl.h>

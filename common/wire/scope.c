@@ -1,7 +1,7 @@
 /* One row for each message of msg.h. A message without a row does not compile. */
 #include "common/wire/scope.h"
 
-#include "common/listings/last_known.h"
+#include "common/wire/listings/last_known.h"
 #include "common/wire/new_file.h"
 #include "common/wire/quorum_change.h"
 #include "common/wire/release.h"

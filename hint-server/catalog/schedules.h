@@ -6,7 +6,7 @@
  * second attribute, so that no turn undoes a change. The others are local: some machine's timer runs them. */
 #pragma once
 
-#include "common/listings/schedule_pages.h"
+#include "common/wire/listings/schedule_pages.h"
 #include "hint-server/catalog/catalog.h"
 
 /* The attribute's name goes on with the period's word, and for a single file with a slash and its name. */

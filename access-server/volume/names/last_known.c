@@ -1,8 +1,8 @@
-/* LAST_KNOWN, and what a writer adds to it (common/listings/last_known.h). No cache or lease changes. */
+/* LAST_KNOWN, and what a writer adds to it (common/wire/listings/last_known.h). No cache or lease changes. */
 #include "access-server/volume/names/name_cache.h"
 
 #include "access-server/volume/rights.h"
-#include "common/listings/last_known.h"
+#include "common/wire/listings/last_known.h"
 #include "common/wire/snapshot.h"
 
 static void on_records(struct name_op *op, const struct msg *m)

@@ -1,8 +1,8 @@
-/* SCHEDULES (common/listings/schedule_pages.h). No cache or lease changes. */
+/* SCHEDULES (common/wire/listings/schedule_pages.h). No cache or lease changes. */
 #include "access-server/volume/names/name_cache.h"
 
 #include "access-server/volume/rights.h"
-#include "common/listings/schedule_pages.h"
+#include "common/wire/listings/schedule_pages.h"
 #include "common/wire/snapshot.h"
 
 static void on_page(struct name_op *op, const struct msg *m)

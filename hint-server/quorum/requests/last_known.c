@@ -1,9 +1,9 @@
-/* q_last_known: a page of records from the catalog as it is (common/listings/last_known.h).
+/* q_last_known: a page of records from the catalog as it is (common/wire/listings/last_known.h).
  *
  * The catalog learns the size of an open file only with its release, and a guest's disk is open for months. So
  * writers are asked too. They answer from memory, and nothing is done to one that stays silent. */
 #include "common/base/mem.h"
-#include "common/listings/last_known.h"
+#include "common/wire/listings/last_known.h"
 #include "common/wire/snapshot.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/requests/private.h"

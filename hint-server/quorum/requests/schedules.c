@@ -1,7 +1,7 @@
-/* q_schedules: a page of schedules from the catalog as it is (common/listings/schedule_pages.h). */
-#include "hint-server/catalog/schedules.h"
+/* q_schedules: a page of schedules from the catalog as it is (common/wire/listings/schedule_pages.h). */
 #include "common/base/mem.h"
 #include "hint-server/catalog/path.h"
+#include "hint-server/catalog/schedules.h"
 #include "hint-server/quorum/requests/private.h"
 
 #define PATH_BYTES 4096

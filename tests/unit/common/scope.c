@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/base/bytes.h"
-#include "common/listings/last_known.h"
+#include "common/wire/listings/last_known.h"
 #include "common/wire/new_file.h"
 #include "common/wire/quorum_change.h"
 #include "common/wire/release.h"

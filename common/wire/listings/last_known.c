@@ -1,4 +1,4 @@
-#include "common/listings/last_known.h"
+#include "common/wire/listings/last_known.h"
 
 #include <string.h>
 
