@@ -6,8 +6,8 @@
 #include "access-server/volume/rights.h"
 #include "common/base/env.h"
 #include "common/ledger/ledger.h"
+#include "common/wire/level.h"
 
-#define LEVEL_NBD 27
 #define NBD_CONNECTIONS_MAX 1024
 #define NBD_CLIENTS_MAX 1024
 #define NBD_PER_PROCESS_MAX 256 /* connections, and clients */

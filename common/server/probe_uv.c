@@ -14,10 +14,10 @@
 #include "common/base/mem.h"
 #include "common/net/reach_sys.h"
 #include "common/server/sync_time_sys.h"
+#include "common/wire/level.h"
 
 #include <stdio.h>
 
-#define LEVEL_PROBES 26
 #define PAD_BYTES_MAX (64u << 10)
 #define JOBS_MAX 64
 

@@ -6,11 +6,7 @@
 
 #include "common/stats/coder.h"
 #include "common/stats/histogram.h"
-
-#define LEVEL_REPORTS 26 /* from this level on servers send them */
-#define LEVEL_PROBLEMS 27 /* ... with their details, and the leader's summary has the codes of problems */
-#define LEVEL_STOPS 28 /* ... and with `stopped_well` */
-#define LEVEL_SCRUBS 28 /* core servers scrub unasked, keep a record of it, and report that and `disk` */
+#include "common/wire/level.h"
 
 enum report_what {
 	REPORT_SERVER = 1,   /* struct server_report, every second */

@@ -8,8 +8,7 @@
 #pragma once
 
 #include "common/topology/map.h"
-
-#define LEVEL_QUORUMS 26 /* from this level on: machines, fewer than three copies, lists that change */
+#include "common/wire/level.h"
 
 typedef uint16_t slot_sets_t;
 

@@ -17,9 +17,9 @@
 #pragma once
 
 #include "common/base/types.h"
+#include "common/wire/level.h"
 #include "common/wire/snapshot.h"
 
-#define LEVEL_NOTES 26 /* also core-server/notes.h */
 #define ATTR_RECORD_BYTES 60
 #define ATTR_PATH_BYTES_MAX (PAGE_BYTES - 105)
 

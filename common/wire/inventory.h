@@ -15,8 +15,8 @@
 
 #include "common/base/bytes.h"
 #include "common/base/project.h"
+#include "common/wire/level.h"
 
-#define LEVEL_DELETIONS 27
 #define INVENTORY_BYTES_MAX (1u << 20) /* of an answer */
 #define INVENTORY_LOOKS_MAX 240        /* so many whole pages fit; also the limit of DELETED */
 #define INCARNATION_MAX 0x1fffu        /* the next bit of an id is PROJECT_MARK */

@@ -5,6 +5,7 @@
  * ENOTTY: this is no mount of distcloud, or one of a release without snapshots. */
 #pragma once
 
+#include "common/wire/level.h"
 #include "common/wire/listings/last_known.h"
 #include "common/wire/listings/schedule_pages.h"
 #include "common/wire/snapshot.h"
@@ -36,7 +37,6 @@ struct ioctl_point {
 
 /* Beside enum sharing, from LEVEL_BEFORE_LOSS on: a loss of this snapshot's origin was accepted after it. */
 #define ORIGIN_BEFORE_LOSS 128u
-#define LEVEL_BEFORE_LOSS 28
 
 /* On any regular file, or on a directory to learn `refusal` only. It recalls no lease. */
 struct ioctl_origin {

@@ -19,13 +19,56 @@
 #define WIRE_LEVEL_OLDEST 25
 #define WIRE_LEVEL 29
 
-#define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
-#define LEVEL_VOTES 26     /* common/topology/hint_list.h */
-#define LEVEL_NAMED_SITES 26 /* sites without a prefix of their own; a core server keeps its site */
-#define LEVEL_PARTS 26     /* common/net/outbox.c, READ_BACKGROUND, and the payload of snapshot_chunk */
-#define LEVEL_UNCOUNTED 27 /* a core server registers though it has no room to count its start */
-#define LEVEL_COMPRESSION 27 /* common/net/compressor.h */
-#define LEVEL_DRILLS 27 /* hint-server/catalog/drills.h */
+/* The switches. Each names what holds from its level on. */
+
+/* 0.2.0 */
+#define LEVEL_BACKUPS 26        /* core servers fetch images of the catalog */
+#define LEVEL_LEASELESS 26      /* a file that is being written is read without a lease */
+#define LEVEL_NAMED_SITES 26    /* sites need no prefix of their own; a core server keeps its site */
+#define LEVEL_NOTES 26          /* core servers keep notes for a rescue: attr_record.h, core-server/notes.h */
+#define LEVEL_PARTS 26          /* payloads in parts (net/outbox.c), READ_BACKGROUND, snapshot_chunk's payload */
+#define LEVEL_PROBES 26         /* servers answer the probes of `distcloud check --network` */
+#define LEVEL_PROJECTS 26       /* projects: msg_projects.h */
+#define LEVEL_QUORUMS 26        /* machines, fewer than three copies, and lists of quorums that change */
+#define LEVEL_REPORTS 26        /* servers send reports: common/stats/report.h */
+#define LEVEL_TIMELINES 26      /* a catalog that went back in time is noticed: sessions/timeline.c */
+#define LEVEL_TLS 26            /* certificates: msg_tls.h */
+#define LEVEL_USES 26           /* the catalog tells apart what a server does with a file */
+#define LEVEL_VOTES 26          /* the voters can change: common/topology/hint_list.h */
+
+/* 0.3.0 */
+#define LEVEL_COMPRESSION 27    /* data between sites may be compressed: common/net/compressor.h */
+#define LEVEL_DELETIONS 27      /* a store remembers which files it has deleted */
+#define LEVEL_DRILLS 27         /* the catalog keeps drills: hint-server/catalog/drills.h */
+#define LEVEL_FEWER_PINGS 27    /* unused connections ping less often: common/net/net_conn_uv.c */
+#define LEVEL_LOCAL 27          /* local durability: msg_durability.h */
+#define LEVEL_LOCAL_HOP 27      /* a shorter path within one machine: common/net/net_local_uv.c */
+#define LEVEL_NBD 27            /* access servers export files by NBD */
+#define LEVEL_ONE_COPY 27       /* a block may be stale on two of its three replicas: stale.h */
+#define LEVEL_PROBLEMS 27       /* reports have details, and the leader's summary has problem codes */
+#define LEVEL_REASONS 27        /* a refused greeting has more reasons: enum hello_no_reason */
+#define LEVEL_SETBACKS 27       /* access servers tell why repairs and moves fail: setback.h */
+#define LEVEL_SNAPSHOTS 27      /* snapshots and clones: msg_snapshots.h */
+#define LEVEL_UNCHECKED 27      /* a read may leave the checksums to the reader: READ_UNCHECKED */
+#define LEVEL_UNCOUNTED 27      /* a core server registers though it has no space to count its start */
+
+/* 0.4.0 */
+#define LEVEL_BEFORE_LOSS 28    /* a snapshot tells of a later loss in its origin: ORIGIN_BEFORE_LOSS */
+#define LEVEL_CLONES_SPARSE 28  /* the snapshots of a clone appear sparse too: clone_pages() */
+#define LEVEL_DATASTORE 28      /* the leader's summary has `datastore` */
+#define LEVEL_LAST_KNOWN 28     /* listings of what the catalog last knew: listings/last_known.h */
+#define LEVEL_NOTIFY 28         /* the catalog keeps the state of notifications */
+#define LEVEL_POLICY_TIMES 28   /* the policy has times for scrubs, rebuilds and the trash */
+#define LEVEL_PROGRESS 28       /* a slow, large read is answered with PENDING meanwhile */
+#define LEVEL_REBUILD 28        /* the leader rebuilds dead disks without an order */
+#define LEVEL_SCHEDULES 28      /* the cluster has schedules of snapshots: listings/schedule_pages.h */
+#define LEVEL_SCRUBS 28         /* core servers scrub unasked, record it, and report that and `disk` */
+#define LEVEL_STOPS 28          /* reports have `stopped_well` */
+#define LEVEL_TRASH 28          /* deleted files go to the trash: msg_trash.h */
+#define LEVEL_TURNS 28          /* lock turns: qemu_locks.h */
+#define LEVEL_WANTED 28         /* a read may ask for only some pages of its range */
+
+/* 0.5.0 */
 #define LEVEL_DATA_DIRECTORY 29 /* a core server keeps its data apart from its journal and index */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 

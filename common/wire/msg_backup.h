@@ -2,8 +2,6 @@
  * relayed, and by which a restore ends. */
 #pragma once
 
-#define LEVEL_BACKUPS 26
-
 #define MSG_BACKUPS(M) \
 	M(backup, 35, MSG_BACKUP, 26) \
 	M(backup_reply, 36, MSG_BACKUP_REPLY, 26) /* [payload]: the bytes from `off` on */

@@ -99,12 +99,9 @@
 #define MSG_OP_COMPRESSION(X) OP_FIELDS(X) X(u8, on)
 /* version: of the state that this one replaces; MOVED if that is another by now. report: empty for none. */
 #define MSG_OP_DRILL(X) OP_FIELDS(X) X(u64, version) X(span, state) X(span, report)
-#define LEVEL_NOTIFY 28
 #define MSG_OP_NOTIFY(X) OP_FIELDS(X) X(u64, version) X(span, state) /* as in op_drill */
 #define MSG_OP_POLICY(X) OP_FIELDS(X) X(u8, go_on) X(u16, prefer) /* as in struct catalog_policy */
-#define LEVEL_POLICY_TIMES 28
 #define MSG_OP_POLICY_TIME(X) OP_FIELDS(X) X(u8, which) X(u32, seconds) /* which: enum policy_time */
-#define LEVEL_REBUILD 28
 #define MSG_OP_REBUILD(X) OP_FIELDS(X) X(u8, what) X(u32, server) X(u64, value) /* catalog/rebuild.h */
 #define MSG_OP_SIDE(X) OP_FIELDS(X) X(u16, site) /* 0: the verdict is lifted */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */

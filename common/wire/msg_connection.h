@@ -2,8 +2,6 @@
  * a payload, and administration. */
 #pragma once
 
-#define LEVEL_FEWER_PINGS 27 /* on unused connections: common/net/net_conn_uv.c */
-
 #define MSG_NONE(X)
 /* identity: of its directory, drawn when that was first used; 0: none. addr: where it listens, for people.
  * wire_version: always WIRE_LEVEL_OLDEST; the frame's header has the levels. */

@@ -35,8 +35,7 @@
  * NOT_FOUND: a page was overwritten since, and is not retained.
  *
  * wanted, not empty: one bit per page of the range. The others are not read, and count as absent in the reply.
- * Not with READ_STAMPS. */
-#define LEVEL_WANTED 28
+ * Not with READ_STAMPS, and only from LEVEL_WANTED on. */
 #define MSG_READ(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, flags) \
 	X(u32, off) X(u32, len) X(ver, min) X(u64, at, 27) X(span, wanted, 28)
@@ -47,7 +46,6 @@
  *
  * PENDING, from LEVEL_PROGRESS on: a large read takes long, but the disk works at a healthy pace. It is sent
  * every READ_PROGRESS_EVERY while that is so, has no other field, and the answer follows. */
-#define LEVEL_PROGRESS 28
 #define READ_PROGRESS_EVERY (100 * NSEC_MSEC)
 #define MSG_READ_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(u32, off) X(u32, len) X(ver, version) \

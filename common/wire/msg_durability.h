@@ -1,8 +1,6 @@
 /* The part of msg.h that is about local durability (docs/internals/local-durability.md). */
 #pragma once
 
-#define LEVEL_LOCAL 27
-
 #define MSG_DURABILITY_QUERIES(M) M(q_durability, 161, MSG_Q_DURABILITY, 27) /* -> r_durability */
 
 #define MSG_DURABILITY_CHANGES(M, L) \

@@ -3,8 +3,6 @@
 
 #include "common/base/project.h"
 
-#define LEVEL_PROJECTS 26
-
 #define MSG_PROJECT_QUERIES(M) \
 	M(q_share, 179, MSG_Q_SHARE, 26) /* -> r_share: the asker's part of a project's limits */ \
 	M(q_exports, 178, MSG_OP, 26) /* -> r_bytes: EXPORT_BYTES each; next: as heartbeat_reply.exports */

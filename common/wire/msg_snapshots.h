@@ -2,8 +2,6 @@
  * in their spans. */
 #pragma once
 
-#define LEVEL_SNAPSHOTS 27
-
 #define MSG_SNAPSHOTS(M) \
 	M(pins, 26, MSG_PINS, 27) M(pins_reply, 27, MSG_PINS_REPLY, 27) \
 	M(changes, 28, MSG_CHANGES_GET, 27) M(changes_reply, 29, MSG_CHANGES_REPLY, 27) \

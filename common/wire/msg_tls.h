@@ -2,9 +2,6 @@
  * neighbour, and are never relayed. */
 #pragma once
 
-#define LEVEL_TLS 26
-#define LEVEL_LOCAL_HOP 27 /* common/net/net_local_uv.c */
-
 #define MSG_TLS(M) \
 	M(local_hop, 9, MSG_LOCAL_HOP, 27) /* before hello on a unix socket: the sender's last frame in TLS */ \
 	M(redial, 150, MSG_NONE, 26) /* the sender has another certificate: replace this connection */ \

@@ -1,8 +1,6 @@
 /* The part of msg.h that is about deleted files and the trash (docs/internals/trash.md). */
 #pragma once
 
-#define LEVEL_TRASH 28
-
 #define MSG_TRASH_CHANGES(M, L) \
 	M(op_discard, 190, MSG_OP_DISCARD, 28)         /* -> r_status: it is not to be kept when deleted */ \
 	L(op_trash_purge, 191, MSG_OP_TRASH_PURGE, 28) /* kept files go for good */ \

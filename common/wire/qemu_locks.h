@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/base/base.h"
+#include "common/wire/level.h"
 
 #define QEMU_READS 100
 #define QEMU_WRITES 101
@@ -19,7 +20,6 @@ static inline bool qemu_lock_byte(uint64_t start, uint64_t end)
 
 /* Lock turns (hint-server/catalog/leases/op_turn.c). The source of a migration keeps QEMU_READS, so a turn
  * leaves that byte out. */
-#define LEVEL_TURNS 28
 #define TURN_FIRST QEMU_WRITES
 #define TURN_LAST (QEMU_FORBIDS_READS + QEMU_PERMISSIONS - 1)
 #define TURN_TOLD_FIRST QEMU_READS /* its end tells the locks from here to TURN_LAST */

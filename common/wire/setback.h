@@ -4,8 +4,7 @@
 #pragma once
 
 #include "common/base/types.h"
-
-#define LEVEL_SETBACKS 27
+#include "common/wire/level.h"
 
 enum setback_cause {
 	SETBACK_NONE,

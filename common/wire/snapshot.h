@@ -3,6 +3,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/types.h"
+#include "common/wire/level.h"
 #include "common/wire/msg.h"
 
 #define SNAPSHOTS_MAX 256      /* of one file; one more with SNAPSHOT_SPARE */
@@ -72,7 +73,6 @@ void base_lower(struct base *b, uint64_t limit);                 /* no limit is 
 
 /* The pages that stat tells of a clone, and from LEVEL_CLONES_SPARSE on of its snapshots. Nobody counts what
  * its punches hide. So it is always a page short of full, or cp and tar would not look for its holes. */
-#define LEVEL_CLONES_SPARSE 28
 uint64_t clone_pages(uint64_t own, uint64_t inherited, uint64_t size);
 
 /* --- pins --- */

@@ -11,8 +11,7 @@
 #pragma once
 
 #include "common/topology/quorums.h"
-
-#define LEVEL_ONE_COPY 27
+#include "common/wire/level.h"
 
 struct stale_run {
 	uint64_t first;

@@ -2,7 +2,6 @@
  * use keep their meaning: the catalog's log has messages of earlier releases. */
 #pragma once
 
-#define LEVEL_REASONS 27
 enum hello_no_reason {
 	HELLO_NO_OTHER = 0,   /* the text tells */
 	HELLO_NO_CLUSTER = 1,
@@ -25,7 +24,6 @@ enum lease_recover {
 	RECOVER_ACCEPT = 2, /* the operator accepts that what the lost replicas had may be missing */
 };
 enum write_op { WRITE_DATA = 0, WRITE_ZERO = 1 };
-#define LEVEL_UNCHECKED 27
 enum read_flags {
 	READ_SUMS_ONLY = 1,
 	READ_REPAIR = 2,
@@ -34,7 +32,6 @@ enum read_flags {
 	READ_STAMPS = 16,    /* from LEVEL_SNAPSHOTS on */
 };
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
-#define LEVEL_USES 26 /* from this level on the catalog tells uses apart */
 /* What a server does with a file, the strongest first: a request of level 25 counts as a write (trap A9). */
 enum file_use {
 	USE_WRITE = 0,
@@ -85,7 +82,6 @@ enum inode_state {
 	INODE_XATTRS = 128,  /* has extended attributes, these included */
 };
 
-#define LEVEL_LEASELESS 26 /* from this level on a file that is being written is read without a lease */
 /* What peer_attr asks of the holder beside size and times, and what the answer has. */
 enum peer_what {
 	PEER_BYTES = 0,

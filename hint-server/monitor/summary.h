@@ -4,12 +4,12 @@
 
 #include <jansson.h>
 
-#include "common/stats/report.h"
 #include "common/admin/status/problems.h"
+#include "common/stats/report.h"
+#include "common/wire/level.h"
 
 #define SUMMARY_CHECKS_MAX 12u
 #define SUMMARY_SCHEDULES_MAX 5u
-#define LEVEL_DATASTORE 28 /* the summary has `datastore` */
 
 /* An entry of a status' checks (problems/status.h). */
 struct check {

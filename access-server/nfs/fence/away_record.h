@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/base/types.h"
+#include "common/wire/level.h"
 #include "common/wire/values.h"
 
 #define AWAY_FILES_MAX 256 /* of a client; the last ones */

@@ -5,8 +5,7 @@
 #pragma once
 
 #include "common/base/bytes.h"
-
-#define LEVEL_LAST_KNOWN 28
+#include "common/wire/level.h"
 
 #define KNOWN_DEPTH_MAX 4
 #define KNOWN_CURSOR_BYTES (8 * KNOWN_DEPTH_MAX) /* for each level, the cookie of the entry that came last */

@@ -7,7 +7,7 @@
  * value of the attribute (hint-server/catalog/schedules.h). They come by inode. */
 #pragma once
 
-#define LEVEL_SCHEDULES 28
+#include "common/wire/level.h"
 
 #define SCHEDULE_PAGE_HEAD_BYTES 20
 #define SCHEDULE_PAGE_BYTES 15000 /* an ioctl's argument is below 16 KiB */
