@@ -2,9 +2,9 @@
  * result, in an attribute of the mount's root (catalog/backup_jobs.h). */
 #include "cli/backup/private.h"
 
+#include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/text.h"
-#include "hint-server/catalog/backup_jobs.h"
 
 #include <stdlib.h>
 #include <sys/xattr.h>

@@ -1,9 +1,9 @@
 /* durability set: says what local durability puts at stake and asks, or takes it back and waits for that. */
 #include "cli/commands/durability.h"
 
+#include "common/admin/limits.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/durability.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "hint-server/catalog/rebuild.h"
+#include "common/admin/limits.h"
 
 #define PAUSE_USUAL (4 * 3600 * NSEC_SEC)
 

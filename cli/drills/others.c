@@ -1,8 +1,8 @@
 /* drill reports, drill stop, drill hold. */
 #include "cli/drills/private.h"
 
+#include "common/admin/limits.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/drills.h"
 
 #include <poll.h>
 #include <signal.h>

@@ -1,9 +1,10 @@
 /* One look at the cluster: from its status to the ways that have to send. */
 #include "cli/notify/decide.h"
 
+#include "common/admin/limits.h"
+#include "common/admin/mail_address.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/notify.h"
 
 int64_t notify_minute(const json_t *state)
 {

@@ -1,11 +1,11 @@
 /* Runs sendmail and root's programs. No shell is involved, and a message is only ever their input. */
 #include "cli/notify/private.h"
 
+#include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/notify.h"
 
 #include <dirent.h>
 #include <fcntl.h>

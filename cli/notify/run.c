@@ -5,10 +5,10 @@
 #include "cli/commands/drill.h"
 #include "cli/host/system.h"
 #include "cli/notify/message.h"
+#include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/notify.h"
 
 #include <libgen.h>
 #include <stdio.h>

@@ -2,9 +2,10 @@
 #include "cli/notify/private.h"
 
 #include "cli/host/system.h"
+#include "common/admin/limits.h"
+#include "common/admin/mail_address.h"
 #include "common/base/clock.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/notify.h"
 
 #include <stdio.h>
 

@@ -5,9 +5,9 @@
  *   "failure", "failures", "retry"  why the last delivery has failed, how many have, and when to try again */
 #include "cli/notify/decide.h"
 
+#include "common/admin/limits.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/notify.h"
 
 #include <stdio.h>
 

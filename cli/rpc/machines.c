@@ -1,8 +1,8 @@
 #include "cli/rpc/machines.h"
 
+#include "common/admin/limits.h"
 #include "common/base/mem.h"
 #include "common/config/host.h"
-#include "hint-server/catalog/tokens.h"
 #include <stdio.h>
 #include <stdlib.h>
 

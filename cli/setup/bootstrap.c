@@ -1,9 +1,9 @@
 /* distcloud bootstrap: a cluster of one machine, which demands TLS from its first moment. */
 #include "cli/setup/setup.h"
 
+#include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "hint-server/catalog/rebuild.h"
 
 #include <stdio.h>
 #include <sys/random.h>

@@ -1,11 +1,11 @@
 /* distcloud disk add: a further core server on this machine. */
 #include "cli/setup/disk.h"
 
-#include "common/base/mem.h"
-#include "hint-server/catalog/tokens.h"
-#include "cli/rpc/machines.h"
 #include "cli/network/network.h"
+#include "cli/rpc/machines.h"
 #include "cli/setup/edit.h"
+#include "common/admin/limits.h"
+#include "common/base/mem.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 #include "cli/setup/plan.h"
 
-#include "common/config/mount_type.h"
+#include "common/admin/limits.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/config/host.h"
-#include "hint-server/catalog/tokens.h"
+#include "common/config/mount_type.h"
 
 #include <stdio.h>
 

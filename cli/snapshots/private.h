@@ -7,10 +7,11 @@
 
 #include "cli/base/command.h"
 #include "cli/host/system.h"
+#include "common/admin/schedule.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/ioctls.h"
-#include "hint-server/catalog/schedules.h"
+#include "common/wire/listings/schedule_pages.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -18,7 +18,7 @@ dc_library(dc_catalog
 	servers/op_level.c servers/op_restore.c servers/op_session.c servers/op_timeline.c servers/op_token.c
 	servers/op_notify.c
 	projects/op_project.c projects/op_usage.c
-	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
+	LIBS dc_admin dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
 dc_library(dc_restore
 	restore/restore.c restore/restore_cores.c restore/restore_files.c restore/restore_maps.c
 	restore/restore_names.c restore/restore_place.c restore/restore_projects.c restore/restore_snapshots.c

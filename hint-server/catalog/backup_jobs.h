@@ -6,11 +6,9 @@
  * "why", and what the command needs to find the job's snapshots. */
 #pragma once
 
+#include "common/admin/limits.h"
 #include "hint-server/catalog/catalog.h"
 
-#define BACKUP_JOB_XATTR "trusted.distcloud.backup." /* the name goes on with a hash of machine and path */
-#define BACKUP_JOB_TEXT_BYTES 400
-#define BACKUP_JOB_BYTES 2048
 #define BACKUP_JOB_LATE_S (36 * 3600) /* a night with a new chain ends hours later than the one before */
 
 /* Of one project; 0: of the default one. Root on a member may have written anything. */

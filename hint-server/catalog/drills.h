@@ -2,12 +2,12 @@
  * quorum/admin/drill.c gives them a meaning. A text is valid until the next call to the catalog. */
 #pragma once
 
+#include "common/admin/limits.h"
 #include "hint-server/catalog/catalog.h"
 
 #define DRILL_STATE_BYTES_MAX 32768
 #define DRILL_REPORT_BYTES_MAX 4096
 #define DRILL_REPORTS_KEPT 520 /* ten years of weekly drills */
-#define DRILL_LEASE_MS 30000u  /* whoever runs a drill renews it every few seconds */
 
 struct catalog_drills {
 	uint64_t version; /* rises with each op_drill; 0: there was none */

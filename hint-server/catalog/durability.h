@@ -1,10 +1,10 @@
 /* Local durability as the catalog keeps it: the groups, and the intent logs of their files. Getters only. */
 #pragma once
 
+#include "common/admin/limits.h"
 #include "hint-server/catalog/catalog.h"
 
 #define GROUP_LOGS_MAX 1024 /* files of a group that have a log at a time; the others flush as usual */
-#define GROUP_LAG_MS_MAX 60000
 
 /* A file or directory that has the setting, had it and still has logs, or has had a takeover.
  * lag_ms 0: it has the default. takeover_s 0: only the operator takes over. taken_*: its last takeover, if

@@ -3,10 +3,8 @@
  * leader, and no wall clock is involved. */
 #pragma once
 
+#include "common/admin/limits.h"
 #include "hint-server/catalog/catalog.h"
-
-#define REBUILD_AFTER_USUAL_S 3600
-#define REBUILD_PAUSE_MAX_S (30 * 86400)
 
 /* op_rebuild.what; the numbers are in the log. EXISTS: it is so. NOT_FOUND: there is no such core server. */
 enum rebuild_word {

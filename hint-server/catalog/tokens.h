@@ -5,11 +5,10 @@
  * one for the command, and one for the access server. */
 #pragma once
 
+#include "common/admin/limits.h"
 #include "common/tls/token.h"
 
 #define TOKENS_MAX 256 /* then one that is used or has expired is forgotten */
-#define IDS_OF_MACHINE 10
-#define ACCESS_DIGIT 9 /* the last one of its access server's id */
 
 struct catalog;
 

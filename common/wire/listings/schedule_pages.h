@@ -4,7 +4,7 @@
  * It begins with u64 the time in s since 1970, and the `from` (u64) and `skip` (u32) of the next page;
  * `from` 0: this is the last. A record is u64 the directory's inode, u8 whether the schedule has had a turn,
  * and three spans behind their lengths as u32: the path below the directory that was asked, and the name and
- * value of the attribute (hint-server/catalog/schedules.h). They come by inode. */
+ * value of the attribute (common/admin/schedule.h). They come by inode. */
 #pragma once
 
 #include "common/wire/level.h"

@@ -12,6 +12,7 @@
  * Times are those of the leader's wall clock. Answers have ages instead, so the voters' clocks do not count. */
 #include "hint-server/catalog/notify.h"
 
+#include "common/admin/mail_address.h"
 #include "common/base/text.h"
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/health.h"
