@@ -2,9 +2,9 @@
  * certificate from that key when there is no leader to ask: the leader may be that very server. */
 #include "cli/cert/cert.h"
 
+#include "cli/host/system.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "cli/host/system.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,7 +86,7 @@ bool cert_is_repairable(const struct config *server, const struct keyring *found
 	       host_has_address(server->listen);
 }
 
-/* The leader records it later, which revokes the lost one (quorum/admin/enrol.c). */
+/* The leader records it later, which revokes the lost one (hint-server/admin/enrol.c). */
 static bool sign_itself(const struct config *server, struct keyring *ring)
 {
 	struct tls_name name = {

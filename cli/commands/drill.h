@@ -1,4 +1,4 @@
-/* Drills on the real cluster, in words. hint-server/quorum/admin/drill.h describes the objects. */
+/* Drills on the real cluster, in words. hint-server/quorum/jobs/drill_state.h describes the objects. */
 #pragma once
 
 #include "cli/commands/commands.h"

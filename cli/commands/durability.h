@@ -1,5 +1,5 @@
 /* Local durability in words, for its own commands and for others. A group and a log are as the leader tells
- * them (hint-server/quorum/admin/durability_show.c). */
+ * them (hint-server/admin/durability_show.c). */
 #pragma once
 
 #include "cli/commands/commands.h"

@@ -1,5 +1,5 @@
 /* Drills on the real cluster that need nobody awake. README.md has the steps, and
- * hint-server/quorum/admin/drill.h the state that the leader keeps. */
+ * hint-server/quorum/jobs/drill_state.h the state that the leader keeps. */
 #pragma once
 
 #include "cli/commands/drill.h"

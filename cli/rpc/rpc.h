@@ -1,11 +1,11 @@
 /* Questions to the leader and to other servers: a verb and JSON out, JSON back. The leader's verbs are in
- * hint-server/quorum/admin/admin.c. All of these wait for the answer. */
+ * hint-server/admin/admin.c. All of these wait for the answer. */
 #pragma once
 
 #include "cli/base/command.h"
 #include "cli/rpc/ask.h"
-#include "common/tls/keyring.h"
 #include "common/admin/status/problems.h"
+#include "common/tls/keyring.h"
 
 /* --- leader.c, ask_all.c --- */
 /* Asks the catalog's leader through the first hint server that answers, until c->timeout is over;

@@ -1,5 +1,5 @@
 /* Drills on the real cluster. The catalog keeps their state and their reports as texts that it does not read:
- * quorum/admin/drill.c gives them a meaning. A text is valid until the next call to the catalog. */
+ * hint-server/admin/drill.c gives them a meaning. A text is valid until the next call to the catalog. */
 #pragma once
 
 #include "common/admin/limits.h"

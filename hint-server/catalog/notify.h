@@ -1,5 +1,5 @@
-/* Notifications. The catalog keeps their state as a text that it does not read: quorum/admin/notify.c gives it
- * a meaning. The text is valid until the next call to the catalog. */
+/* Notifications. The catalog keeps their state as a text that it does not read: hint-server/admin/notify.c
+ * gives it a meaning. The text is valid until the next call to the catalog. */
 #pragma once
 
 #include "common/admin/limits.h"

@@ -1,5 +1,5 @@
 /* What the catalog keeps so that the leader can rebuild the data of a dead disk without an order
- * (quorum/admin/auto_rebuild.c). Times are sums of what leaders have measured, so they outlast a change of
+ * (quorum/jobs/auto_rebuild.c). Times are sums of what leaders have measured, so they outlast a change of
  * leader, and no wall clock is involved. */
 #pragma once
 

@@ -1,18 +1,8 @@
-dc_library(dc_quorum
+# The entry points call admin/, which calls the layers here, so all are one library.
+file(GLOB administration CONFIGURE_DEPENDS ../admin/*.c ../health/*.c)
+dc_library(dc_quorum ${administration}
 	hint.c hint_messages.c hint_start.c
-	admin/add_site.c admin/admin.c admin/drain.c admin/drain_fit.c admin/file.c admin/forget.c
-	admin/policy.c admin/recover.c admin/restored.c admin/safety.c
-	admin/hosts.c admin/sites.c admin/status.c admin/upgrade.c
-	admin/certs.c admin/enrol.c admin/join.c admin/notify.c admin/vote.c admin/why.c
-	admin/images.c admin/image_row.c
-	admin/durability.c admin/durability_show.c
-	admin/project.c admin/project_show.c admin/purge.c admin/rebuilds.c admin/drill.c
-	admin/auto_rebuild.c admin/auto_rebuild_plan.c
-	admin/trash.c jobs/images_in_use.c jobs/trash.c
-	admin/health/health.c admin/health/health_backups.c admin/health/health_data.c
-	admin/health/health_drill.c admin/health/health_local.c admin/health/health_pages.c
-	admin/health/health_rebuild.c admin/health/health_scrubs.c admin/health/health_snapshots.c
-	admin/health/health_stalls.c admin/health/health_trash.c
+	jobs/auto_rebuild.c jobs/auto_rebuild_plan.c jobs/drill_state.c jobs/images_in_use.c jobs/trash.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
 	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/shares.c jobs/stalls.c jobs/takeovers.c
 	jobs/verdict.c jobs/votes.c

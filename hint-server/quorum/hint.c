@@ -79,7 +79,6 @@ void hint_lose(struct hint *h, bool tell)
 	requests_drop(h, tell);
 	orders_drop(h, tell);
 	beats_drop(h, tell);
-	auto_rebuild_drop(h);
 	jobs_drop(h);
 	leases_drop(h);
 	sessions_drop(h);

@@ -1,11 +1,12 @@
 /* The state of a hint server, room by room. A room calls only the rooms before it:
  *
- *   raft/ < node/ < sessions/ < leases/ < jobs/ < requests/ < admin/ < the entry points (hint*.c)
+ *   raft/ < node/ < sessions/ < leases/ < jobs/ < requests/ < health/ < admin/ < the entry points (hint*.c)
  *
  * Each room declares its part in its own header, and only that room writes it. Any room may read it. */
 #pragma once
 
-#include "hint-server/quorum/admin/admin.h"
+#include "hint-server/admin/admin.h"
+#include "hint-server/health/state.h"
 #include "hint-server/quorum/jobs/jobs.h"
 #include "hint-server/quorum/leases/leases.h"
 #include "hint-server/quorum/node/node.h"
@@ -31,6 +32,7 @@ struct leader {
 	struct leases_term leases;
 	struct jobs_term jobs;
 	struct requests_term requests;
+	struct health_term health;
 	struct admin_term admin;
 };
 

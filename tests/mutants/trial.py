@@ -62,10 +62,10 @@ ROOMS = {
     "hint-server/raft": Room(
         "quorum_read_index_test quorum_log_test quorum_raft_wire_test quorum_voter_test quorum_disks_test "
         "quorum_chaos_test quorum_cluster_test", ""),
-    "hint-server/quorum": Room(
+    **dict.fromkeys(("hint-server/quorum", "hint-server/health", "hint-server/admin"), Room(
         "quorum_status_test quorum_disks_test "
         "quorum_registering_test quorum_follow_test quorum_orders_test quorum_chaos_test quorum_cluster_test "
-        "quorum_leases_test", ""),
+        "quorum_leases_test", "")),
     "access-server/nfs": Room(
         "unit_nfs_xdr unit_nfs_rpc unit_nfs_record unit_nfs3 unit_nfs4 unit_nfs_mount unit_nfs_names "
         "unit_nfs_steps unit_nfs_opens unit_nfs_locks unit_nfs_moved unit_nfs_data unit_nfs_sessions "

@@ -29,6 +29,7 @@ nsec_t jobs_tick(struct hint *h, nsec_t now)
 
 void jobs_drop(struct hint *h)
 {
+	auto_rebuild_drop(h);
 	orphans_clear(h);
 	repairs_drop(h);
 	shares_drop(h);

@@ -153,6 +153,12 @@ struct votes {
 	nsec_t version_since;           /* ... since this leader has seen it */
 };
 
+struct disk_watch {
+	struct watched_disk *disks;
+	nsec_t looked_at;
+	nsec_t paused;                  /* of the pause has passed, and is not in the log yet */
+};
+
 struct jobs_state {
 	struct {
 		nsec_t until;           /* it stops then, whoever leads; 0: it was not told to stop */
@@ -173,6 +179,7 @@ struct jobs_term {
 	struct verdict verdict;
 	struct takeovers takeovers;
 	struct votes votes;
+	struct disk_watch watch;        /* auto_rebuild.c */
 	struct project_load *loads;     /* shares.c, by project */
 };
 
@@ -197,6 +204,13 @@ void moves_placed(struct hint *h, uint64_t map);             /* a file is placed
 bool moves_done(const struct hint *h);                       /* no file has to leave a core server */
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_move */
 struct setback moves_obstacle(struct hint *h, uint64_t ino); /* why no access server gets the file */
+
+/* --- auto_rebuild.c --- */
+/* Drains dead disks, and takes them back. hint_tick() calls it after jobs_tick() and purge_tick(). */
+nsec_t auto_rebuild_tick(struct hint *h, nsec_t now);
+/* Returns the entry for a pause, which the caller proposes. The pause's time counts from now. */
+struct msg auto_rebuild_prepare_pause(struct hint *h, uint32_t seconds);
+void auto_rebuild_drop(struct hint *h);
 
 /* --- stalls.c --- */
 void stalls_tick(struct hint *h, nsec_t now);                /* needs no timer: heartbeats bring it */

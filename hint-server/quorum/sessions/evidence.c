@@ -22,6 +22,11 @@ bool evidence_complete(const struct hint *h)
 	return true;
 }
 
+bool hint_knows_sessions(struct hint *h)
+{
+	return h->leader->elected && h->leader->ready && evidence_complete(h);
+}
+
 bool evidence_silent(const struct hint *h, const struct map_server *core, nsec_t lasting)
 {
 	const struct sess *s = sessions_of_server(h, core->id);

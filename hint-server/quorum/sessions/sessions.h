@@ -140,12 +140,14 @@ bool reclaim_grace_over(struct hint *h, session_id_t id);
 nsec_t reclaim_grace_left(struct hint *h, session_id_t id); /* it may be by then at the latest; 0: now */
 void reclaim_grace_drop(struct hint *h);
 
-/* --- evidence.c: admin/health/health.c judges by it --- */
+/* --- evidence.c: health/health.c judges by it --- */
 /* False unless the very process that has the session is known to live. A session stays valid for seconds after
  * its server has died, and a successor with an empty disk may be connected by then. */
 bool evidence_alive(const struct hint *h, const struct sess *s);
 /* False while a new leader has not had the time to hear every session. */
 bool evidence_complete(const struct hint *h);
+/* True if this server leads, and takes no session for ended or silent that is not. */
+bool hint_knows_sessions(struct hint *h);
 /* True if the core server has been of no use for so long: it is not heard, or its disk hangs. */
 bool evidence_silent(const struct hint *h, const struct map_server *core, nsec_t lasting);
 bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting); /* all its core servers are */

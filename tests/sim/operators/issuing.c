@@ -1,9 +1,9 @@
 #include "tests/sim/operators/issuing.h"
 
 #include "common/server/admin.h"
+#include "hint-server/admin/private.h"
 #include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/tokens.h"
-#include "hint-server/quorum/admin/private.h"
 #include "tests/sim/world/cluster.h"
 
 #define KEYS 4 /* few, so that keys and tokens come again */

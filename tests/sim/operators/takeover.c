@@ -1,6 +1,6 @@
 #include "tests/sim/operators/takeover.h"
 
-#include "hint-server/quorum/admin/private.h"
+#include "hint-server/admin/private.h"
 #include "tests/sim/scenarios/stage.h"
 
 /* Takes over `args`. Returns one value of the answer, or NULL; the caller owns it. */

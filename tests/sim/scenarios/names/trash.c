@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "hint-server/admin/private.h"
 #include "hint-server/catalog/trash.h"
-#include "hint-server/quorum/admin/private.h"
 #include "tests/sim/clients/deleters.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/sim/faults/faults.h"

@@ -1,5 +1,5 @@
 /* Traps of automatic rebuilds that need an operator, or another cluster than that of year.c. */
-#include "hint-server/quorum/admin/private.h"
+#include "hint-server/admin/private.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/sim/operators/restorer.h"
 #include "tests/sim/operators/upgrader.h"

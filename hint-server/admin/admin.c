@@ -1,0 +1,406 @@
+/* Verbs of the admin's tool, as MSG_admin: a name and JSON both ways. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/admin/private.h"
+#include "hint-server/catalog/certs.h"
+#include "hint-server/catalog/path.h"
+
+#include <stdlib.h>
+
+#define PATH_SHOWN_BYTES 4096
+
+/* An operator's order. It is answered when the changes that it proposed are applied. */
+struct order {
+	struct order *next, *prev;
+	struct msg from;                /* the question, without its text */
+	struct msg reply;               /* the answer if all goes well, */
+	char *text;                     /* ... and the answer's text */
+	unsigned entries;               /* changes that are not applied yet */
+	enum status refused;            /* the status of one that was refused; else OK */
+	const char *(*explain)(enum status status); /* order_request() */
+};
+
+static const char too_little_left[] = "too little would be left: the last core server cannot be drained, "
+                                      "and during an upgrade files must not become less safe; add core "
+                                      "servers first";
+static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
+                                   "such as /dir/file, or lies in one of its mounts";
+
+static json_t *run_status(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+
+	/* it would take sessions for ended or silent */
+	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
+		return admin_refuse(status, STATUS_NOT_LEADER,
+		                    "this hint server has only just become the leader");
+	if (admin_asker(args))
+		return project_status_json(h, admin_asker(args), status);
+	return hint_status_json(h);
+}
+
+bool asker_owns(struct hint *h, const json_t *args, server_id_t id)
+{
+	struct catalog_cert cert;
+
+	return !admin_asker(args) || (catalog_cert(h->catalog, id, &cert) && cert.project == admin_asker(args));
+}
+
+/* For a member, a path in another project is like one that does not exist. */
+static bool asker_sees(struct hint *h, const json_t *args, const char *path)
+{
+	const struct span text = {(const uint8_t *)path, (uint32_t)strlen(path)};
+	uint64_t ino;
+
+	return !admin_asker(args) ||
+	       (catalog_path(h->catalog, text, &ino) == 0 && project_sees(admin_asker(args), ino));
+}
+
+json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status)
+{
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	uint64_t ino;
+
+	if (!path)
+		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !project_sees(admin_asker(args), ino) || !catalog_inode(h->catalog, ino, out))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	return NULL;
+}
+
+#define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
+
+static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
+{
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
+	unsigned entries = ENTRIES_OF_ONE;
+	char found[PATH_SHOWN_BYTES];
+	json_t *o;
+
+	if (ino && catalog_path_of(((struct hint *)ctx)->catalog, ino, found, sizeof(found), &entries) == 0)
+		path = found;
+	if (!path)
+		return ino ? admin_refuse(status, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
+		           : admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!asker_sees(ctx, args, path))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	o = hint_file_json(ctx, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)});
+	if (!o)
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	return o;
+}
+
+/* {"path"} -> hint_why_json(), with the path */
+static json_t *run_why(void *ctx, const json_t *args, enum status *status)
+{
+	char bytes[PATH_SHOWN_BYTES];
+	struct catalog_inode inode;
+	json_t *o = admin_find_path(ctx, args, &inode, status);
+
+	if (o)
+		return o;
+	o = hint_why_json(ctx, inode.fields.ino);
+	if (!o)
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(admin_get_path(args, bytes, sizeof(bytes))));
+	return o;
+}
+
+/* {"path", "accept_loss": bool} -> hint_recover_json(), with the path, and "refused": why not */
+static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes)), *why = NULL;
+	bool accept = json_is_true(json_object_get(args, "accept_loss"));
+	json_t *o;
+	uint64_t ino;
+
+	if (!path)
+		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !(o = hint_recover_json(h, ino, accept, &why)))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	if (why)
+		admin_put_text(o, "refused", why);
+	return o;
+}
+
+/* {"identity", "addr"}: another hint server met a process with this server's id and another directory. */
+static json_t *run_rival(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *addr = json_string_value(json_object_get(args, "addr"));
+	uint64_t identity = (uint64_t)json_integer_value(json_object_get(args, "identity"));
+
+	if (!addr || !identity || identity == h->config.identity)
+		return admin_refuse(status, STATUS_INVALID, "no other directory");
+	duplicates_add(h, h->config.server, identity,
+	               (struct span){(const uint8_t *)addr, (uint32_t)strlen(addr)});
+	return json_object();
+}
+
+static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+
+	(void)args;
+	if (!h->leader->elected)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	voter_stepdown(h->voter);
+	return json_object();
+}
+
+/* `name`: a site was named; `site`: its id, if there is such a one. */
+static json_t *drain_refused(enum status *status, enum status s, const char *name, uint16_t site)
+{
+	if (s == STATUS_NOT_FOUND && site)
+		return admin_refuse(status, s, "it has no core server, so there is nothing to drain. A site is "
+		                    "never deleted, and an empty one does no harm: machines in its network "
+		                    "take another name with distcloud join --site NAME");
+	if (s == STATUS_NOT_FOUND)
+		return admin_refuse(status, s, name ? "no core server is known in a site of that name"
+		                                    : "no core server of that number is known");
+	if (s == STATUS_NO_SPACE)
+		return admin_refuse(status, s, too_little_left);
+	return admin_refuse(status, s, "this hint server does not lead");
+}
+
+json_t *admin_refuse_with(enum status *status, enum status s, char *text)
+{
+	json_t *o = admin_refuse(status, s, text);
+
+	mem_free(text);
+	return o;
+}
+
+/* {"server": id} or {"site": name}, {"drain": bool, "confirm": bool} -> {"changed": false if it is so already,
+ * "costs": what was confirmed, "given_up": the leader had drained that server} */
+static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *name = json_string_value(json_object_get(args, "site"));
+	const uint16_t site = hint_site_called(h, name);
+	const server_id_t server = name ? 0 : (server_id_t)json_integer_value(json_object_get(args, "server"));
+	const bool drain = json_is_true(json_object_get(args, "drain"));
+	char *text = drain ? project_needs_server(h, server, site) : NULL;
+	struct catalog_server before;
+	enum drain_word word;
+	enum status s;
+	json_t *o;
+
+	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
+		return admin_refuse_with(status, STATUS_NO_SPACE, text);
+	text = drain ? safety_drain_costs(h, server, site) : NULL;
+	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
+	if (text && !json_is_true(json_object_get(args, "confirm"))) {
+		o = admin_refuse_with(status, STATUS_NO_SPACE,
+		                      mem_printf("too little would be left: %s. Add core servers first, or "
+		                                 "repeat the command with --accept-less-safety", text));
+		mem_free(text);
+		return o;
+	}
+	s = name ? hint_drain_site(h, site, word) : hint_drain(h, server, word);
+	o = s == STATUS_OK || s == STATUS_EXISTS ? json_object() : drain_refused(status, s, name, site);
+	if (s == STATUS_OK || s == STATUS_EXISTS) {
+		admin_put_bool(o, "changed", s == STATUS_OK);
+		admin_put_text(o, "costs", text ? text : "");
+		if (catalog_server(h->catalog, server, &before) && before.flags & CATALOG_SERVER_GIVEN_UP)
+			admin_put_bool(o, "given_up", true);
+	}
+	mem_free(text);
+	return o;
+}
+
+/* {"id", "name", "prefixes": [text]} -> {"changed": false if it is there already} */
+static json_t *run_site_add(void *ctx, const json_t *args, enum status *status)
+{
+	return hint_add_site_json(ctx, args, status);
+}
+
+static json_t *refuse_running(const struct hint *h, server_id_t server, enum status *status)
+{
+	const struct sess *s = sessions_of_server(h, server);
+	const bool silent = s && (relay_lost(h, server) || !evidence_alive(h, s));
+	json_t *o = admin_refuse(status, STATUS_BUSY,
+	                         silent ? "it is not heard, but its session still runs: wait some seconds"
+	                                : "it runs: stop it first");
+
+	admin_put_bool(o, "silent", silent);
+	return o;
+}
+
+/* {"server": id} -> {"changed": false if it is so already, "pardoned": some were refused under that id, and may
+ * come again, "missed": the server itself still is}. A refusal has "silent" if only its session is left. */
+static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
+{
+	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
+	bool pardoned = false, missed;
+	enum status s = asker_owns(ctx, args, server) ? hint_forget(ctx, server, &pardoned) : STATUS_NOT_FOUND;
+	json_t *o;
+
+	missed = pardoned && (s == STATUS_NOT_FOUND || s == STATUS_NOT_EMPTY || s == STATUS_BUSY);
+	if (missed)
+		s = STATUS_OK;
+	if (s == STATUS_NOT_FOUND)
+		return admin_refuse(status, s, "no core or access server of that number is known");
+	if (s == STATUS_NOT_EMPTY)
+		return admin_refuse(status, s, "it may have replicas of files: distcloud server drain, then "
+		                    "wait until it is drained");
+	if (s == STATUS_BUSY)
+		return refuse_running(ctx, server, status);
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return admin_refuse(status, s, "this hint server does not lead");
+	o = json_object();
+	admin_put_bool(o, "changed", s == STATUS_OK || pardoned);
+	admin_put_bool(o, "pardoned", pardoned);
+	admin_put_bool(o, "missed", missed);
+	return o;
+}
+
+/* {"start": bool} -> {"changed": false if it is so already} */
+static json_t *run_rebalance(void *ctx, const json_t *args, enum status *status)
+{
+	enum status s = hint_rebalance(ctx, json_is_true(json_object_get(args, "start")));
+	json_t *o;
+
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return admin_refuse(status, s, "this hint server does not lead");
+	o = json_object();
+	admin_put_bool(o, "changed", s == STATUS_OK);
+	return o;
+}
+
+static const struct admin_verb verbs[] = {
+	{"status", run_status, 0},
+	{"file-show", run_file_show, 0},
+	{"stepdown", run_stepdown, 0},
+	{"drain", run_drain, 0},
+	{"site-add", run_site_add, 0},
+	{"formatted", hint_formatted_json, 0},
+	{"forget", run_forget, 0},
+	{"rebalance", run_rebalance, 0},
+	{"rebuilds", rebuilds_run, 0},
+	{"rebuild-pause", auto_rebuild_run_pause, LEVEL_REBUILD},
+	{"policy", policy_run, LEVEL_QUORUMS},
+	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
+	{"policy-times", policy_run_times, LEVEL_POLICY_TIMES},
+	{"why", run_why, 0},
+	{"image-list", images_run, 0},
+	{"rival", run_rival, 0},
+	{"certs", certs_run_list, LEVEL_TLS},
+	{"cert-mode", certs_run_mode, LEVEL_TLS},
+	{"cert-issue", certs_run_issue, LEVEL_TLS},
+	{"cert-renew", certs_run_renew, LEVEL_TLS},
+	{"cert-revoke", certs_run_revoke, LEVEL_TLS},
+	{"invite", join_run_invite, LEVEL_TLS},
+	{"project", project_run, LEVEL_PROJECTS},
+	{"project-list", project_run_list, LEVEL_PROJECTS},
+	{"project-show", project_run_show, LEVEL_PROJECTS},
+	{"recover", run_recover, 0},
+	{"durability-set", durability_run_set, LEVEL_LOCAL},
+	{"durability-show", durability_run_show, LEVEL_LOCAL},
+	{"durability-takeover", durability_run_takeover, LEVEL_LOCAL},
+	{"trash-list", trash_run_list, LEVEL_TRASH},
+	{"trash-restore", trash_run_restore, LEVEL_TRASH},
+	{"trash-purge", trash_run_purge, LEVEL_TRASH},
+	{"drill", drill_run, LEVEL_DRILLS},
+	{"drill-reports", drill_run_reports, LEVEL_DRILLS},
+	{"notify", notify_run, LEVEL_NOTIFY},
+	{"restored", restored_run, 0},
+	{"upgrade-finish", level_run_finish, 0},
+	{"vote", vote_run, LEVEL_VOTES},
+};
+
+/* --- orders --- */
+
+static void order_free(struct hint *h, struct order *o)
+{
+	DL_DELETE(h->leader->admin.orders, o);
+	free(o->text);
+	mem_free(o);
+}
+
+static void order_answer(struct hint *h, struct order *o)
+{
+	relay_reply(h, &o->reply, &o->from);
+	order_free(h, o);
+}
+
+void order_propose(struct hint *h, const struct msg *op)
+{
+	struct order *o = h->leader->admin.current;
+
+	propose_order(h, op, o);
+	if (o)
+		o->entries++;
+	hint_wake(h, hint_now(h));
+}
+
+void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status))
+{
+	struct order *o = h->leader->admin.current;
+
+	requests_own(h, op, o);
+	o->entries++;
+	o->explain = explain;
+}
+
+static const char *explain_refusal(const struct order *o)
+{
+	if (o->explain)
+		return o->explain(o->refused);
+	if (o->refused == STATUS_NO_SPACE)
+		return too_little_left;
+	return "this has just been changed by somebody else; repeat the command";
+}
+
+/* What was possible when the change was proposed may not be any more. */
+void order_applied(struct hint *h, struct order *o, enum status status)
+{
+	json_t *why;
+
+	if (status != STATUS_OK && (status != STATUS_EXISTS || o->explain))
+		o->refused = status;
+	if (--o->entries > 0)
+		return;
+	if (o->refused != STATUS_OK) {
+		why = admin_refuse(&status, o->refused, explain_refusal(o));
+		free(o->text);
+		o->text = admin_answer_with(why, o->refused, &o->reply);
+	}
+	order_answer(h, o);
+}
+
+/* Only the new leader knows whether the change happens. It is asked next. */
+void orders_drop(struct hint *h, bool tell)
+{
+	while (h->leader->admin.orders) {
+		if (tell)
+			relay_refuse(h, &h->leader->admin.orders->from);
+		order_free(h, h->leader->admin.orders);
+	}
+}
+
+void admin_recv(struct hint *h, const struct msg *m)
+{
+	struct order *o = mem_new(sizeof(*o));
+
+	o->from = (struct msg){.type = m->type, .src = m->src, .via = m->via, .id = m->id};
+	DL_APPEND(h->leader->admin.orders, o);
+	h->leader->admin.current = o;
+	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
+	h->leader->admin.current = NULL;
+	if (o->entries == 0)
+		order_answer(h, o);
+}

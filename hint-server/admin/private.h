@@ -1,0 +1,158 @@
+/* The inside of admin/. */
+#pragma once
+
+#include "hint-server/health/health.h"
+
+/* --- admin.c --- */
+/* Proposes the order. The operator is answered once it is applied. */
+void order_propose(struct hint *h, const struct msg *op);
+/* The same for a change that has to recall leases first. explain() words any status but OK. */
+void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
+/* True if an administrator asks, or a member of the project that this server or command belongs to. */
+bool asker_owns(struct hint *h, const json_t *args, server_id_t id);
+/* The inode of the verb's "path". Returns NULL, or the refusal. */
+json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status);
+json_t *admin_refuse_with(enum status *status, enum status s, char *text); /* takes over `text` */
+
+/* --- add_site.c, sites.c --- */
+json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
+json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] */
+/* A verb of the leader: {"sites": [{"id", "name", "prefixes"}], "session_ms", "shared_ms", "recorded": false if
+ * sites that were added may be among them}. */
+json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
+
+/* --- rebuild_pause.c --- */
+/* The verb "rebuild-pause": {"seconds": 0 ends it} -> {"changed", "paused_s"} */
+json_t *auto_rebuild_run_pause(void *ctx, const json_t *args, enum status *status);
+
+/* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
+void certs_warn(struct hint *h, struct cluster_status *status); /* by the catalog and the servers' reports */
+json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_mode(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_renew(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status);
+
+/* --- drain_fit.c --- */
+/* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
+ * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
+ * for another reason. */
+char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
+
+/* --- drill.c; drill_state.h describes the state --- */
+/* The verb "drill" -> the state. With "step" it changes that first:
+ *   "schedule" {"schedule"}, "unschedule", "begin" {"id", "drill"}, "end" {"id", "report": optional},
+ *   "note" {"id", and any of "renew": bool, "ready": [id], "phase", "why"}
+ * The step has to be repeated if the answer has "again", or is refused as MOVED. */
+json_t *drill_run(void *ctx, const json_t *args, enum status *status);
+json_t *drill_run_reports(void *ctx, const json_t *args, enum status *status); /* -> {"reports"} */
+
+/* --- durability.c, durability_show.c --- */
+/* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they
+ * are to change -> the setting, and "changed". Without "confirm" it only adds what is at stake. */
+json_t *durability_run_set(void *ctx, const json_t *args, enum status *status);
+/* "durability-takeover": {"ino": the group, "after": the "index" of its last takeover} -> {"files"}, or
+ * {"again": true} while the writer's session is being ended. A repeated order does nothing. */
+json_t *durability_run_takeover(void *ctx, const json_t *args, enum status *status);
+/* "durability-show": {"path", "after"}, both optional -> {"groups", "next": the next "after", if any} */
+json_t *durability_run_show(void *ctx, const json_t *args, enum status *status);
+void durability_add_file(struct hint *h, json_t *o, uint64_t ino); /* "group" with its "log", if it has them */
+bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
+
+/* --- file.c --- */
+
+/* Adds "quorums", each as the numbers of its replicas, and "alone": the sites that the file depends on
+ * alone. */
+void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i);
+
+/* --- notify.c --- */
+/* The verb "notify" -> {"mail": [address], "after_s", "told": {mark: its age in ms}, "test": the id of a recent
+ * one, "voters": [{"id", "host", "heard", "failure", "age_ms": of its last report, if it has made one}]}.
+ * With "step" it changes that first, and has to be repeated if it is refused as MOVED:
+ *   "set" {"mail", "after_s"}, both optional; "test" {"id"}; "report" {"id", "failure", "told": [mark]} */
+json_t *notify_run(void *ctx, const json_t *args, enum status *status);
+
+/* --- policy.c --- */
+
+uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
+/* The verb "policy": {"alone": "go-on"|"wait", "prefer": name}, both optional -> policy_json(), "changed". */
+json_t *policy_run(void *ctx, const json_t *args, enum status *status);
+/* The verb "policy-compression": the same, and {"compression": "on"|"off"}. */
+json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status);
+/* The verb "policy-times": the same, and any of {"scrub_every_s", "rebuild_after_s", "trash_s"}. */
+json_t *policy_run_times(void *ctx, const json_t *args, enum status *status);
+
+/* --- project.c, project_show.c --- */
+
+#define NO_SUCH_PROJECT "no project has that name; see distcloud project list"
+
+bool project_called(struct hint *h, const char *name, struct catalog_project *out);
+/* The verb "project": {"what": enum project_word, "name", "nonce"}, and of these the ones that are given:
+ * {"quota_bytes", "files_max", "iops", "rate", "sites": [name], "nfs": [network]} -> {}. 0 and [] mean none. */
+json_t *project_run(void *ctx, const json_t *args, enum status *status);
+json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
+json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
+json_t *project_status_json(struct hint *h, project_t number, enum status *status); /* for its members */
+void projects_warn(struct hint *h, struct cluster_status *status);
+/* As drain_does_not_fit(), if a project would have no core server left. */
+char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
+
+/* --- enrol.c --- */
+bool certs_leads(struct hint *h); /* it leads, and may propose changes of certificates */
+void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
+
+/* --- hosts.c --- */
+void reports_add(const struct hint *h, struct cluster_status *status); /* what problems_of_servers() reads */
+
+/* --- images.c, image_row.c --- */
+/* The verb "image-list": {"path", "after": the last "next"}, both optional -> {"images", "too_long": how many
+ * paths were left out, "next" unless that was all} */
+json_t *images_run(void *ctx, const json_t *args, enum status *status);
+
+struct image_name {
+	const char *path;
+	uint64_t dir;
+	const char *file; /* in `dir` */
+};
+json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct image_name *name); /* or NULL */
+
+/* --- join.c --- */
+/* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
+json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
+
+/* --- rebuilds.c --- */
+/* Adds "rebuilding": the ids of the core servers whose new disks may not have all their data yet. */
+void rebuilds_add(struct hint *h, struct cluster_status *status);
+/* The verb "rebuilds", which tells for certain, by some files at a time: {"after": 0, or the last "next"} ->
+ * {"rebuilding", "next": 0 at the end} */
+json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status);
+
+/* --- restored.c --- */
+/* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
+json_t *restored_run(void *ctx, const json_t *args, enum status *status);
+
+/* --- status.c --- */
+/* Lists it with what a project's member may know of it. */
+struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
+                                      const struct catalog_server *s);
+
+/* --- trash.c --- */
+/* The verb "trash-list": {"path", "after"}, both optional -> {"entries": those at and below the path, and the
+ * deleted directories above it, "next": the next "after" if there are more, "named": the inode that has the
+ * path now, "was_restored": that one, "seen", "keep_s"} */
+json_t *trash_run_list(void *ctx, const json_t *args, enum status *status);
+/* "trash-restore": {"ids"} -> {"outcomes": a word for each}. None may be the directory of another. */
+json_t *trash_run_restore(void *ctx, const json_t *args, enum status *status);
+/* "trash-purge": {"ids", "seen": of the list that had them} -> {}. A directory has to follow its entries. */
+json_t *trash_run_purge(void *ctx, const json_t *args, enum status *status);
+
+/* --- vote.c --- */
+/* The verb "vote": {"servers": [{"id", "goal", "addr"}], "watch": bool}, as in hint_vote() -> {"state": "done"|
+ * "under-way"|"again", "waits": a sentence unless it is done, "voters": [id]}. */
+json_t *vote_run(void *ctx, const json_t *args, enum status *status);
+
+/* --- upgrade.c --- */
+/* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
+json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);
+/* Adds "level", and a warning for each server that is refused as too old. */
+void level_add_status(const struct hint *h, struct cluster_status *status);

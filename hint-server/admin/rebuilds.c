@@ -1,0 +1,81 @@
+/* Which new disks still lack data. Until they have it, no other disk can be spared. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/admin/private.h"
+
+/* With three sites the stale map names only the site, so a replica that merely lags there counts too. */
+static bool lacks(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale,
+                  const struct catalog_server *s)
+{
+	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	unsigned behind = i->refill;
+
+	if (file_order(i->fields.ino) > s->complete_from)
+		return false;
+	if (catalog_is_blank(h->catalog, i->fields.ino, stale, s->id))
+		return true;
+	for (unsigned n = 0; n < stale->n; n++)
+		behind |= stale->runs[n].mask;
+	return stale->servers_n == 0 && behind & slots_in_site(site, s->site) &&
+	       (sites_distinct(site) || i->refill);
+}
+
+/* Appends to `ids` the new disks that lack one of the next files to repair after *ino. That becomes the last
+ * one looked at, or 0 if no other matters. `or_rest`: the others count too, if files are left. */
+static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *ids)
+{
+	struct catalog_server *fresh = NULL, s = {0};
+	struct catalog_inode i;
+	struct stale_map stale;
+	unsigned n = 0;
+	bool more = true;
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		if (!(s.flags & CATALOG_SERVER_BLANK))
+			continue;
+		fresh = mem_resize(fresh, n + 1, sizeof(*fresh));
+		fresh[n++] = s;
+	}
+	for (unsigned looked = 0; n > 0 && looked < FILES_COUNTED_MAX; looked++) {
+		if (!(more = catalog_repair_next(h->catalog, *ino, ino)))
+			break;
+		if (!catalog_inode(h->catalog, *ino, &i))
+			continue;
+		stale_init(&stale);
+		(void)catalog_stale(h->catalog, *ino, &stale);
+		for (unsigned k = n; k-- > 0;) {
+			if (!lacks(h, &i, &stale, &fresh[k]))
+				continue;
+			(void)json_array_append_new(ids, json_integer(fresh[k].id));
+			fresh[k] = fresh[--n];
+		}
+		stale_fini(&stale);
+	}
+	if (!more || n == 0)
+		*ino = 0;
+	while (or_rest && *ino && n > 0)
+		(void)json_array_append_new(ids, json_integer(fresh[--n].id));
+	mem_free(fresh);
+}
+
+void rebuilds_add(struct hint *h, struct cluster_status *status)
+{
+	json_t *ids = json_array();
+	uint64_t ino = 0;
+
+	find_lacking(h, &ino, true, ids);
+	(void)json_object_set_new(status->other, "rebuilding", ids);
+}
+
+json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "after"));
+	json_t *ids;
+
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	ids = json_array();
+	find_lacking(h, &ino, false, ids);
+	return json_pack("{s:o, s:I}", "rebuilding", ids, "next", (json_int_t)ino);
+}

@@ -1,0 +1,418 @@
+/* What `distcloud status` prints; health.c finds the problems. Complete only on the leader. */
+#include "common/server/admin.h"
+#include "hint-server/admin/private.h"
+#include "hint-server/catalog/path.h"
+#include "hint-server/health/loss.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define FILES_COUNTED_BRIEFLY 256u
+#define ENTRIES_LOOKED_AT 20000u
+#define FILES_NAMED_MAX 20u
+#define PATH_SHOWN_BYTES 4096
+#define DETAIL_BYTES 80
+
+struct catalog *hint_catalog(struct hint *h)
+{
+	return h->catalog;
+}
+
+void hint_get_times(const struct hint *h, nsec_t *session, nsec_t *shared)
+{
+	*session = h->node.session_timeout;
+	*shared = h->node.shared_timeout;
+}
+
+void hint_get_status(const struct hint *h, struct hint_status *out)
+{
+	*out = (struct hint_status){.failed = h->node.failed,
+	                            .damaged = h->node.damaged,
+	                            .leader = h->leader->elected,
+	                            .ready = h->leader->ready,
+	                            .full = h->node.reserve.full};
+	if (!h->started)
+		return;
+	out->unproven = !voter_may_vote(h->voter);
+	out->leader_id = voter_leader(h->voter);
+	out->term = voter_term(h->voter);
+	out->sessions_expired = h->sessions.expired;
+	out->expired_server = h->sessions.expired_server;
+	out->handed_over_term = voter_handed_over_term(h->voter);
+	out->commit = voter_commit(h->voter);
+	out->stored = voter_applicable(h->voter);
+	out->applied = catalog_applied(h->catalog);
+	out->durable = h->node.batch.applied_durable;
+	FOR_EACH_VOTER(h, v) {
+		if (!v->vote)
+			continue;
+		out->voters++;
+		out->voters_heard += hint_hears(h, v);
+	}
+}
+
+/* --- votes --- */
+
+/* Warns if one site alone has so many votes that the others have no majority without it. */
+static void warn_of_one_site(const struct hint *h, unsigned votes, struct cluster_status *status)
+{
+	FOR_EACH_VOTER(h, v) {
+		uint16_t site = hint_voter_site(h, v);
+		unsigned here = 0, before = 0;
+		char share[DETAIL_BYTES];
+
+		FOR_EACH_VOTER(h, other) {
+			bool same = other->vote && hint_voter_site(h, other) == site;
+
+			here += same;
+			before += same && other < v;
+		}
+		if (before || !v->vote || votes == 1 || votes - here > votes / 2)
+			continue;
+		snprintf(share, sizeof(share), "%u of %u", here, votes);
+		PROBLEM_ADD(status, VOTES_IN_ONE_SITE, .name = hint_site_name(h, site), .detail = share);
+	}
+}
+
+/* How far this voter is with a copy of the catalog. */
+static void add_copy(const struct hint *h, const struct hint_voter *v, struct status_vote *vote)
+{
+	uint64_t done, total;
+
+	if (!h->leader->elected || !snapshots_progress(h->snapshots, v->id, &done, &total))
+		return;
+	STATUS_SET(vote, copy_done, done);
+	STATUS_SET(vote, copy_total, total);
+}
+
+static void add_votes(const struct hint *h, struct cluster_status *status)
+{
+	unsigned votes = 0, alive = 0, needed;
+	char detail[DETAIL_BYTES];
+
+	LIST_BEGIN(&status->votes);
+	FOR_EACH_VOTER(h, v) {
+		struct status_vote *o = status_add_vote(status);
+		bool here = hint_is_there(h, v);
+
+		STATUS_SET(o, id, v->id);
+		STATUS_SET_TEXT(status, o, addr, v->addr);
+		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
+		STATUS_SET(o, vote, v->vote);
+		STATUS_SET(o, goal, v->goal);
+		STATUS_SET(o, heard, here);
+		STATUS_SET(o, full, reserve_full(h, v));
+		STATUS_SET(o, is_new, hint_is_new(h, v));
+		STATUS_SET(o, lags, hint_log_stuck(h, v) > 0);
+		if (h->leader->elected)
+			STATUS_SET(o, log, v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
+		add_copy(h, v, o);
+		votes += v->vote;
+		alive += v->vote && here && !hint_is_new(h, v) && !hint_log_stuck(h, v);
+	}
+	needed = votes / 2 + 1;
+	STATUS_SET(status, margin, alive > needed ? alive - needed : 0);
+	snprintf(detail, sizeof(detail), "%u", votes - 1);
+	if (votes % 2 == 0)
+		PROBLEM_ADD(status, VOTES_EVEN, .n = votes, .detail = detail);
+	snprintf(detail, sizeof(detail), "%u of %u votes count, %u needed", alive, votes, needed);
+	if (alive <= needed && votes > 1)
+		PROBLEM_ADD(status, VOTES_NO_SPARE, .detail = detail);
+	warn_of_one_site(h, votes, status);
+}
+
+/* --- servers --- */
+
+static void put_host(const struct hint *h, struct cluster_status *status, struct status_server *o,
+                     const char *addr)
+{
+	char host[HOST_BYTES];
+
+	hint_host_of(h, o->id, addr, host);
+	STATUS_SET_TEXT(status, o, host, host);
+}
+
+struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
+                                      const struct catalog_server *s)
+{
+	struct status_server *o = status_add_server(status);
+
+	STATUS_SET(o, id, s->id);
+	STATUS_SET(o, kind, s->kind == SERVER_CORE ? SERVER_CORE : SERVER_ACCESS);
+	STATUS_SET_TEXT(status, o, site, hint_site_name(h, s->site));
+	STATUS_SET_TEXT(status, o, addr, s->addr);
+	STATUS_SET(o, state, hint_server_state(h, s));
+	return o;
+}
+
+static void add_server(const struct hint *h, struct cluster_status *status, const struct catalog_server *s)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+	struct status_server *o = hint_add_server(h, status, s);
+
+	if (sess && o->state == SERVER_DRAINED && sess_lapsed(h, sess))
+		sess = NULL; /* a size would say that it runs: see server_runs() */
+	STATUS_SET_TEXT(status, o, machine, s->machine);
+	put_host(h, status, o, s->addr);
+	STATUS_SET(o, session, s->session);
+	STATUS_SET(o, total, sess ? sess->stats.total : 0);
+	STATUS_SET(o, free, sess ? sess->stats.free : 0);
+	STATUS_SET(o, stale_blocks, sess ? sess->stats.stale_blocks : 0);
+	STATUS_SET(o, dirty_bytes, sess ? sess->stats.dirty_bytes : 0);
+}
+
+/* Hint servers have no session: this shows when the leader last heard them. */
+static void add_hints(struct hint *h, struct cluster_status *status)
+{
+	FOR_EACH_VOTER(h, v) {
+		struct status_server *o = status_add_server(status);
+
+		STATUS_SET(o, id, v->id);
+		STATUS_SET(o, kind, SERVER_HINT);
+		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
+		STATUS_SET_TEXT(status, o, addr, v->addr);
+		put_host(h, status, o, v->addr);
+		STATUS_SET(o, state, hint_is_there(h, v) ? SERVER_UP : SERVER_SILENT);
+	}
+}
+
+static void add_sites(struct hint *h, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *list = json_array();
+
+	for (unsigned i = 0; i < map->sites; i++) {
+		json_t *o = json_object();
+
+		admin_put(o, "id", map->site[i].id);
+		admin_put_text(o, "name", map->site[i].name);
+		(void)json_array_append_new(list, o);
+	}
+	(void)json_object_set_new(status->other, "sites", list);
+}
+
+static void add_servers(struct hint *h, struct cluster_status *status)
+{
+	struct catalog_server s = {0};
+
+	LIST_BEGIN(&status->servers);
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
+			add_server(h, status, &s);
+	add_hints(h, status);
+}
+
+/* Below LEVEL_QUORUMS a file has replicas in three sites only if three had core servers when it was created.
+ * From then on a site that has only a vote is a witness. */
+static void warn_of_few_sites(const struct hint *h, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const unsigned have = sites_with_cores(map);
+	char share[DETAIL_BYTES];
+
+	snprintf(share, sizeof(share), "%u of %u", have, map->sites);
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, REPLICAS))
+		PROBLEM_ADD(status, SITES_EMPTY_OLD, .detail = share);
+	else if (have < MIN(map->sites, 2u))
+		PROBLEM_ADD(status, SITES_EMPTY, .detail = share);
+}
+
+/* Of the leader's catalog: those of the others are as large. */
+static void add_catalog(const struct hint *h, struct cluster_status *status)
+{
+	uint64_t used, total;
+	char size[DETAIL_BYTES];
+
+	kv_space(h->kv, &used, &total);
+	STATUS_SET(status, catalog_used, used);
+	STATUS_SET(status, catalog_bytes, total);
+	snprintf(size, sizeof(size), "%" PRIu64 " MiB", total >> 20);
+	if (catalog_nearly_full(used, total))
+		PROBLEM_ADD(status, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
+}
+
+static void add_space(struct hint *h, struct cluster_status *status)
+{
+	struct msg_r_statfs usable = {0};
+
+	if (!h->leader->ready || !space_told(h, 0, &usable))
+		return;
+	STATUS_SET(status, space_bytes, usable.total);
+	STATUS_SET(status, space_free, usable.free);
+}
+
+/* --- files --- */
+
+static bool is_alone(const struct catalog_inode *i)
+{
+	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+
+	for (unsigned k = 0; k < REPLICAS && i->quorums; k++)
+		if (quorums_depend_on(i->quorums, site, site[k]))
+			return true;
+	return false;
+}
+
+/* Names a file that needs attention, up to a limit. If it is in a large directory only the inode is shown:
+ * searching for its name each time would take too much of the leader's time. */
+static void name_file(struct hint *h, json_t *list, const struct catalog_inode *i, bool lost,
+                      unsigned *entries)
+{
+	char path[PATH_SHOWN_BYTES];
+	json_t *o, *name;
+
+	if (json_array_size(list) >= FILES_NAMED_MAX)
+		return;
+	for (size_t k = 0; k < json_array_size(list); k++)
+		if (json_integer_value(json_object_get(json_array_get(list, k), "ino")) ==
+		    (json_int_t)i->fields.ino)
+			return;
+	o = json_object();
+	name = catalog_deleted_path(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
+	                                                                                   : admin_path(path);
+	(void)json_object_set_new(o, "path", name ? name : json_null());
+	admin_put(o, "ino", i->fields.ino);
+	admin_put(o, "epoch", i->fields.epoch);
+	admin_put_bool(o, "stale", i->fields.state & INODE_STALE);
+	admin_put_bool(o, "unclean", i->unclean);
+	admin_put_bool(o, "lost", lost);
+	admin_put_bool(o, "alone", is_alone(i));
+	if (i->deleted)
+		admin_put_bool(o, "deleted", true);
+	(void)json_array_append_new(list, o);
+}
+
+static void add_files(struct hint *h, struct cluster_status *status, unsigned files_max)
+{
+	json_t *o = json_object(), *named = json_array();
+	struct catalog_stats st;
+	struct catalog_inode i;
+	struct catalog_session s = {0};
+	uint64_t ino = 0, stale = 0, unclean = 0, held = 0, lost = 0;
+	unsigned n = 0, entries = ENTRIES_LOOKED_AT;
+
+	catalog_get_stats(h->catalog, &st);
+	while (n++ < files_max && catalog_repair_next(h->catalog, ino, &ino)) {
+		bool is_lost;
+
+		if (!catalog_inode(h->catalog, ino, &i))
+			continue;
+		is_lost = hint_file_lost(h, &i);
+		stale += (i.fields.state & INODE_STALE) != 0;
+		unclean += i.unclean;
+		lost += is_lost;
+		if (files_max == FILES_COUNTED_MAX && (i.unclean || (i.fields.state & INODE_STALE) || is_lost))
+			name_file(h, named, &i, is_lost, &entries);
+	}
+	if (files_max < FILES_COUNTED_MAX && n > files_max)
+		STATUS_SET(status, partial, true);
+	n = 0;
+	while (catalog_session_next(h->catalog, s.id, &s)) {
+		const struct sess *holder = sess_find(h, s.id);
+		const bool names = files_max == FILES_COUNTED_MAX && holder && sess_lapsed(h, holder);
+
+		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++) {
+			if (!catalog_inode(h->catalog, ino, &i) || !S_ISREG(i.fields.mode))
+				continue;
+			held++;
+			if (names && is_alone(&i)) /* its holder could not report it as stale */
+				name_file(h, named, &i, false, &entries);
+		}
+	}
+	STATUS_SET(status, files, st.files);
+	STATUS_SET(status, inodes, st.inodes);
+	STATUS_SET(status, files_stale, stale);
+	STATUS_SET(status, files_unclean, unclean);
+	STATUS_SET(status, files_lost, lost);
+	admin_put(o, "orphans", st.orphans);
+	admin_put(o, "held", held);
+	(void)json_object_set_new(o, "attention", named);
+	(void)json_object_set_new(status->other, "files", o);
+	admin_put(status->other, "incarnation", st.incarnation);
+}
+
+/* Adds how many files still have to move to other core servers, as last counted, and how fast they do. */
+static void add_moves(struct hint *h, struct cluster_status *status)
+{
+	static const char *const words[] = {
+		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
+	};
+	const struct moves *m = &h->leader->jobs.moves;
+	const enum catalog_balance now = catalog_balance(h->catalog);
+	const bool waits = now == CATALOG_BALANCE_WAITS && h->config.rebalance_after != NSEC_NEVER;
+	const bool stalled = stalls_find(h, true).cause != SETBACK_NONE;
+	json_t *o = json_object();
+
+	admin_put_bool(o, "stalled", stalled);
+	STATUS_SET(status, moves_counted, m->counted == catalog_map(h->catalog)->version);
+	STATUS_SET(status, files_to_move, m->left.files);
+	STATUS_SET(status, files_stuck, m->left.stuck);
+	admin_put(o, "files_nameless", m->left.nameless);
+	admin_put(o, "files_damaged", m->left.damaged);
+	admin_put(o, "files_to_spread", m->left.spread);
+	admin_put(o, "files_to_grow", m->left.grow);
+	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
+	admin_put(o, "bytes_a_second", stalled ? 0 : m->speed * PAGE_BYTES);
+	admin_put_text(o, "rebalance", words[now]);
+	if (waits) {
+		nsec_t left = m->map_since + h->config.rebalance_after - hint_now(h);
+
+		admin_put(o, "rebalance_in", (uint64_t)(MAX(left, 0) / NSEC_SEC));
+	}
+	(void)json_object_set_new(status->other, "moves", o);
+}
+
+static struct cluster_status *make_status(struct hint *h, unsigned files_max)
+{
+	struct cluster_status *status = status_new();
+
+	problems_begin(status);
+	admin_put(status->other, "server", h->config.server);
+	if (h->started) {
+		STATUS_SET(status, leader, voter_leader(h->voter));
+		STATUS_SET(status, term, voter_term(h->voter));
+		STATUS_SET(status, commit, voter_commit(h->voter));
+		admin_put(status->other, "applied", catalog_applied(h->catalog));
+		admin_put(status->other, "map", catalog_map(h->catalog)->version);
+		add_votes(h, status);
+		add_sites(h, status);
+		add_servers(h, status);
+		warn_of_few_sites(h, status);
+		clocks_warn(h, status);
+		add_catalog(h, status);
+		add_space(h, status);
+		duplicates_warn(h, status);
+		level_add_status(h, status);
+		mmap_conflict_warn(h, status);
+		projects_warn(h, status);
+		add_files(h, status, files_max);
+		add_moves(h, status);
+	}
+	health_judge(h, status, files_max);
+	return status;
+}
+
+json_t *hint_status_json(struct hint *h)
+{
+	struct cluster_status *status = make_status(h, FILES_COUNTED_MAX);
+	json_t *o;
+
+	if (h->started)
+		rebuilds_add(h, status);
+	o = status_to_json(status);
+	status_free(status);
+	return o;
+}
+
+struct cluster_status *hint_brief_status(struct hint *h)
+{
+	struct cluster_status *status;
+
+	if (!h->leader->ready || h->node.failed || !evidence_complete(h))
+		return NULL;
+	status = make_status(h, FILES_COUNTED_BRIEFLY);
+	reports_add(h, status);
+	problems_of_servers(status);
+	certs_warn(h, status);
+	return status;
+}

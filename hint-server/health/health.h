@@ -1,0 +1,82 @@
+/* Finds the problems of the cluster. Each is a row of common/admin/status/table.h.
+ *
+ * Owns h->leader->health. It reads all of quorum/ and proposes nothing. Only admin/ calls it. */
+#pragma once
+
+#include "common/admin/status/problems.h"
+#include "hint-server/quorum/jobs/server_state.h"
+#include "hint-server/quorum/state.h"
+
+#define FILES_COUNTED_MAX 20000u /* at 2 us each, while others wait */
+#define HEALTH_PATH_BYTES 512
+
+/* Adds them to a status that has its servers and files. Looks at so many inodes. With fewer than
+ * FILES_COUNTED_MAX it sets `partial` while it may have missed a problem. */
+void health_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
+/* Returns `out`: the file's path, or "inode N" if that would take long to find. */
+const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
+/* The same without the remark that it was deleted. */
+const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
+
+/* --- health_data.c --- */
+/* What follows the text of a problem to name an enum which_disk; "" for a server with one disk. */
+const char *health_which_disk(unsigned which);
+/* Space, sites and files; sets `files_crowded`. */
+void health_judge_data(struct hint *h, struct cluster_status *status, unsigned files_max);
+
+/* --- health_local.c; project 0: of the whole cluster --- */
+/* Also adds "durability". */
+void health_judge_local(struct hint *h, struct cluster_status *status, project_t project);
+const char *health_local_exception(struct hint *h, project_t project); /* to follow a text on safety; or "" */
+struct catalog_group local_group(struct hint *h, uint64_t ino); /* also a deleted one that has logs left */
+bool local_in_force(struct hint *h, const struct catalog_group *g); /* it has the setting, or logs */
+const struct sess *local_writer(struct hint *h, const struct catalog_log *log); /* NULL: it holds it no more */
+
+/* --- health_snapshots.c; likewise --- */
+/* Also adds "snapshots". */
+void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project);
+bool health_rollback_interrupted(struct hint *h, uint64_t ino);
+
+/* --- health_backups.c; likewise --- */
+/* Also adds "guest_backups", if there is a job. */
+void health_judge_backups(struct hint *h, struct cluster_status *status, project_t project);
+
+/* --- health_rebuild.c --- */
+void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
+
+/* --- health_trash.c; likewise --- */
+/* Comes after the problems of files. */
+void health_judge_trash(struct hint *h, struct cluster_status *status, project_t project, unsigned files_max);
+
+/* --- health_drill.c --- */
+/* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
+void health_judge_drills(struct hint *h, struct cluster_status *status);
+
+/* --- health_notify.c --- */
+void health_judge_notify(struct hint *h, struct cluster_status *status);
+
+/* --- health_pages.c, health_stalls.c --- */
+void health_judge_stalls(struct hint *h, struct cluster_status *status);
+void health_judge_pages(struct hint *h, struct cluster_status *status);
+
+/* --- health_scrubs.c --- */
+void health_judge_scrubs(struct hint *h, struct cluster_status *status);
+
+/* --- safety.c --- */
+const char *safety_in(struct hint *h, uint64_t sites); /* what the next failure costs files in these sites */
+/* Adds "safety" to a status that has its "files", and the problems that it finds. */
+void safety_judge(struct hint *h, struct cluster_status *status);
+/* The problem of a link between two rooms. */
+void safety_judge_verdict(struct hint *h, struct cluster_status *status);
+/* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
+ * mem_free(). NULL: nothing. */
+char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
+json_t *policy_json(struct hint *h, struct catalog_policy policy); /* as the status and the verbs show it */
+extern const char *const policy_time_key[POLICY_TIMES];
+
+/* --- health_restore.c --- */
+json_t *restored_json(struct hint *h); /* the status' "restore" */
+/* Adds "restore" to the status of a catalog that was restored, and what is left to do as problems. */
+void restored_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
+/* True if restored_judge() says that this core server has to return, or be replaced under its id. */
+bool restored_needs(struct hint *h, server_id_t id);

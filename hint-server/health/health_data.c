@@ -1,0 +1,163 @@
+/* Problems of the stored data: replicas that lag, space, sites, and where files lie. */
+#include "common/base/mem.h"
+#include "hint-server/health/health.h"
+
+#include <stdio.h>
+
+#define NEARLY_FULL_PART 20 /* less than one part in so many is left */
+#define LOW_PART 10
+
+static void judge_repairs(struct hint *h, struct cluster_status *status)
+{
+	struct catalog_server s = {0};
+	uint64_t stale = 0;
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		const struct sess *sess = sessions_of_server(h, s.id);
+
+		/* A dying disk reports its bad pages, which nobody mends once it is rebuilt. */
+		if (sess && hint_server_state(h, &s) != SERVER_DRAINED)
+			stale += sess->stats.stale_blocks;
+	}
+	if (stale)
+		PROBLEM_ADD(status, BLOCKS_STALE, .n = stale);
+	if (catalog_refilling(h->catalog))
+		PROBLEM_ADD(status, DISK_REFILLING);
+}
+
+const char *health_which_disk(unsigned which)
+{
+	if (which == WHICH_DISK_INDEX)
+		return " (its index disk)";
+	return which == WHICH_DISK_DATA ? " (its data disk)" : "";
+}
+
+/* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
+ * three disks has all data, so until then only a larger disk helps. */
+static void judge_space(struct hint *h, struct cluster_status *status)
+{
+	const bool few = catalog_map(h->catalog)->servers < REPLICAS;
+	struct catalog_server s = {0};
+	char replace[32];
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		const struct sess *sess = sessions_of_server(h, s.id);
+		const uint64_t total = sess ? sess->stats.total : 0, left = sess ? sess->stats.free : 0;
+
+		if (s.kind != SERVER_CORE || total == 0 || left >= MAX(total / LOW_PART, FULL_BYTES))
+			continue;
+		/* To delete files would help neither. One that is starved is named for that. */
+		if (sess->stats.starved || hint_server_state(h, &s) == SERVER_DRAINED)
+			continue;
+		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left / total};
+
+		snprintf(replace, sizeof(replace), "replace %" PRIu32, s.id);
+		p.detail = few && !(s.flags & CATALOG_SERVER_DRAINED) ? replace : "add";
+		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))
+			p.code = left < FULL_BYTES ? PROBLEM_CORE_FULL : PROBLEM_CORE_NEARLY_FULL;
+		p.other = health_which_disk(sess->stats.free_disk);
+		problem_add(status, &p);
+		if (sess->stats.free_disk == WHICH_DISK_INDEX)
+			PROBLEM_ADD(status, INDEX_SPACE_LOW, .server = s.id);
+	}
+}
+
+static bool site_serves(struct hint *h, uint16_t site)
+{
+	struct catalog_server s = {0};
+	bool cores = false;
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		if (s.kind != SERVER_CORE || s.site != site || hint_server_state(h, &s) == SERVER_DRAINED)
+			continue;
+		if (state_is_heard(hint_server_state(h, &s)))
+			return true;
+		cores = true;
+	}
+	return !cores;
+}
+
+/* A flush needs two sites of its file, unless the file has only one. */
+static void judge_sites(struct hint *h, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+	char *names = NULL, *old;
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < map->sites; i++) {
+		if (site_serves(h, map->site[i].id))
+			continue;
+		old = names;
+		names = old ? mem_printf("%s, %s", old, map->site[i].name)
+		            : mem_printf("%s", map->site[i].name);
+		mem_free(old);
+		n++;
+	}
+	if (n >= 2)
+		PROBLEM_ADD(status, SITES_DOWN, .detail = names);
+	else if (n == 1 && sites_with_cores(map) == 2 && catalog_policy(h->catalog).go_on)
+		PROBLEM_ADD(status, NO_SECOND_SITE, .name = names);
+	else if (n == 1 && sites_with_cores(map) == 2)
+		PROBLEM_ADD(status, FLUSHES_WAIT, .name = names);
+	mem_free(names);
+}
+
+static void judge_files(struct cluster_status *status, bool three)
+{
+	if (status->files_stale)
+		PROBLEM_ADD(status, FILES_STALE, .n = status->files_stale);
+	if (status->files_unclean)
+		PROBLEM_ADD(status, FILES_UNCLEAN, .n = status->files_unclean);
+	if (status->files_lost)
+		PROBLEM_ADD(status, FILES_LOST, .n = status->files_lost,
+		            .detail = three ? "two of three disks" : "the disks that had the newest data");
+}
+
+/* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
+static void count_crowded_briefly(struct hint *h, struct cluster_status *status, unsigned files_max,
+                                  struct catalog_crowded *out)
+{
+	struct health_term *t = &h->leader->health;
+
+	catalog_count_crowded(h->catalog, t->uncrowded_to, files_max, out);
+	if (out->files || !out->more || t->uncrowded + files_max >= FILES_COUNTED_MAX)
+		return;
+	t->uncrowded_to = out->last;
+	t->uncrowded += files_max;
+	STATUS_SET(status, partial, true);
+}
+
+static void judge_placement(struct hint *h, struct cluster_status *status, unsigned files_max)
+{
+	const struct map *map = catalog_map(h->catalog);
+	struct catalog_crowded crowded = {0};
+	char why[64];
+
+	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
+		STATUS_SET(status, files_crowded,
+		           sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
+		if (map->servers == 0)
+			PROBLEM_ADD(status, TOO_FEW_CORES, .detail = "there is no core server");
+		return;
+	}
+	snprintf(why, sizeof(why), "a file needs %u core servers, and there are %u", REPLICAS, map->servers);
+	if (map->servers < REPLICAS)
+		PROBLEM_ADD(status, TOO_FEW_CORES, .detail = why);
+	if (sites_with_cores(map) >= REPLICAS && files_max < FILES_COUNTED_MAX)
+		count_crowded_briefly(h, status, files_max, &crowded);
+	else if (sites_with_cores(map) >= REPLICAS)
+		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
+	STATUS_SET(status, files_crowded, crowded.files);
+	if (crowded.files)
+		PROBLEM_ADD(status, FILES_CROWDED, .ino = crowded.first, .n = crowded.files,
+		            .more = crowded.more);
+}
+
+void health_judge_data(struct hint *h, struct cluster_status *status, unsigned files_max)
+{
+	judge_repairs(h, status);
+	judge_space(h, status);
+	judge_sites(h, status);
+	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
+	judge_placement(h, status, files_max);
+}

@@ -1,0 +1,74 @@
+#include "hint-server/health/loss.h"
+
+bool loss_is_blank(const void *ctx, server_id_t id)
+{
+	const struct new_disks *d = ctx;
+
+	return catalog_is_blank(d->h->catalog, d->ino, d->stale, id);
+}
+
+/* The sets of slots that blocks have on disks that are not new, where the stale map names servers. */
+static slot_sets_t on_old_disks(struct hint *h, const struct catalog_layout *file, uint64_t ino,
+                                const struct stale_map *stale)
+{
+	return slots_left((struct map_layout){file->map, file->site}, loss_is_blank,
+	                  &(struct new_disks){h, ino, stale});
+}
+
+unsigned loss_empty_replicas(const struct catalog_inode *i, const struct stale_map *stale)
+{
+	unsigned empty = i->refill;
+
+	for (unsigned k = 0; k < REPLICAS; k++)
+		empty |= stale_whole(stale, k) ? 1u << k : 0;
+	return empty;
+}
+
+bool loss_next_older(const struct stale_map *stale, unsigned whole, uint64_t *at, struct stale_run *run)
+{
+	while (*at != UINT64_MAX && stale_next(stale, *at, run)) {
+		*at = run->last == BLOCK_ATTR ? UINT64_MAX : run->last + 1;
+		if ((run->mask & whole) == whole)
+			return true;
+	}
+	return false;
+}
+
+bool loss_holder_gone(struct hint *h, const struct catalog_inode *i)
+{
+	const struct sess *s = i->holder ? sess_find(h, i->holder) : NULL;
+
+	return i->holder && (!s || sess_lapsed(h, s));
+}
+
+bool loss_needs_two(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale,
+                    unsigned whole)
+{
+	struct stale_run run;
+	uint64_t at = 0;
+
+	return i->unclean || i->recovering || loss_holder_gone(h, i) ||
+	       loss_next_older(stale, whole, &at, &run);
+}
+
+bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
+{
+	struct catalog_layout file;
+	struct stale_map stale;
+	unsigned empty;
+	bool lost;
+
+	/* without a flag, a clean file has a replica of every block that is not marked */
+	if (i->refill == 0 && !i->unclean && !i->recovering)
+		return false;
+	stale_init(&stale);
+	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
+	empty = loss_empty_replicas(i, &stale);
+	if (stale.servers_n > 0 && catalog_layout(h->catalog, i, &file))
+		lost = (i->unclean || i->recovering) &&
+		       !slot_sets_meet(on_old_disks(h, &file, i->fields.ino, &stale), file.quorums);
+	else
+		lost = slots_count(empty) >= 2 && loss_needs_two(h, i, &stale, ~empty & SLOTS_ALL);
+	stale_fini(&stale);
+	return lost;
+}

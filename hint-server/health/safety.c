@@ -1,0 +1,234 @@
+/* What the cluster's shape is worth, in words: what the next failure would cost, which files depend on one
+ * site, and which are not yet as safe as new ones. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/health/health.h"
+
+static const char *describe(struct map_safety n, bool go_on)
+{
+	if (n.copies <= 1)
+		return n.copies ? "one copy: if this disk fails, everything is lost"
+		                : "no copy: there is no core server";
+	if (n.sites == REPLICAS)
+		return "three copies in three sites: if one site fails, nothing is lost and the others go on";
+	if (n.sites == 2 && go_on)
+		return "copies in two sites: if one fails, the other goes on alone; writes made while a site "
+		       "is away would be lost with the other site";
+	if (n.sites == 2)
+		return "copies in two sites: if one fails, nothing is lost, and fsync waits until it is back";
+	if (n.machines == 1)
+		return n.copies == 2 ? "two copies on one machine: if a disk fails, fsync waits; if this "
+		                       "machine is lost, everything is lost"
+		                     : "three copies on one machine: one disk may fail; if this machine is "
+		                       "lost, everything is lost";
+	if (n.machines == 2)
+		return "copies on two machines in one site: if one fails, nothing is lost, and fsync waits "
+		       "until it is back; if the site is lost, everything is lost";
+	return "three copies on three machines in one site: one machine may fail; if the site is lost, "
+	       "everything is lost";
+}
+
+/* Below LEVEL_QUORUMS the map knows no machines, and a file has three copies or none. */
+/* Only a cluster with exactly two data sites lets one go on alone. */
+const char *safety_in(struct hint *h, uint64_t sites)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	return describe(map_safety_in(map, sites),
+	                catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2);
+}
+
+static const char *describe_now(struct hint *h, struct map_safety n)
+{
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.copies < REPLICAS)
+		return "no file can be stored until there are three core servers, or the upgrade is finished";
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.sites == 1)
+		return "all core servers are in one site: both copies of a flush may be on one machine";
+	return describe(n, catalog_policy(h->catalog).go_on);
+}
+
+char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_server *one = map_find_server(map, server);
+	const struct map_safety now = map_safety(map), then = catalog_safety_without(h->catalog, server, site);
+	const bool go_on = catalog_policy(h->catalog).go_on;
+
+	if (!h->leader->ready || catalog_level(h->catalog) < LEVEL_QUORUMS || then.copies == 0)
+		return NULL;
+	if (then.sites < now.sites || then.machines < now.machines || then.copies < now.copies)
+		return mem_printf("files would have %s", describe(then, go_on));
+	if (one && (now.sites == 2 ? !go_on : now.sites == 1 && now.machines == 2) &&
+	    evidence_silent(h, one, SILENT_AFTER))
+		return mem_printf("core server %u does not answer, so until its files have moved, their "
+		                  "flushes would be confirmed on one %s", server,
+		                  now.sites == 2 ? "site" : "machine");
+	return NULL;
+}
+
+/* --- one site alone --- */
+
+static bool is_away(struct hint *h, uint16_t site)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+
+	return h->leader->elected &&
+	       ((verdict && verdict != site) || evidence_site_silent(h, site, 2 * SILENT_AFTER));
+}
+
+/* `other`: the second data site, if there are two. */
+static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n,
+                        struct cluster_status *status)
+{
+	const char *name = hint_site_name(h, site);
+
+	if (is_away(h, site))
+		PROBLEM_ADD(status, ALONE_SITE_DOWN, .site = name, .n = n);
+	else if (other && is_away(h, other))
+		PROBLEM_ADD(status, ALONE_OTHER_DOWN, .site = name, .n = n, .other = hint_site_name(h, other));
+	else
+		PROBLEM_ADD(status, ALONE, .site = name, .n = n);
+}
+
+static uint64_t judge_sites_alone(struct hint *h, json_t *safety, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *by_site = json_object();
+	uint16_t two[2];
+	const bool are_two = catalog_two_sites(h->catalog, two);
+	uint64_t all = 0;
+
+	for (unsigned i = 0; i < map->sites; i++) {
+		const uint16_t site = map->site[i].id;
+		const uint64_t n = catalog_files_alone(h->catalog, site);
+
+		if (n == 0)
+			continue;
+		admin_put(by_site, map->site[i].name, n);
+		judge_alone(h, site, are_two ? two[two[0] == site] : 0, n, status);
+		all += n;
+	}
+	(void)json_object_set_new(safety, "alone", by_site);
+	return all;
+}
+
+static void judge_link_checks(struct hint *h, struct cluster_status *status)
+{
+	uint16_t two[2];
+
+	if (!catalog_policy(h->catalog).go_on || !catalog_two_sites(h->catalog, two))
+		return;
+	for (unsigned i = 0; i < 2; i++)
+		if (!links_checked(h, two[i]))
+			PROBLEM_ADD(status, LINK_UNCHECKED, .name = hint_site_name(h, two[i]));
+}
+
+void safety_judge_verdict(struct hint *h, struct cluster_status *status)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+	uint16_t two[2];
+
+	if (verdict && catalog_two_sites(h->catalog, two))
+		PROBLEM_ADD(status, LINK_CUT, .name = hint_site_name(h, two[0]),
+		            .other = hint_site_name(h, two[1]), .detail = hint_site_name(h, verdict));
+}
+
+/* --- the policy --- */
+
+const char *const policy_time_key[POLICY_TIMES] = {
+	[POLICY_SCRUB_EVERY] = "scrub_every_s",
+	[POLICY_REBUILD_AFTER] = "rebuild_after_s",
+	[POLICY_TRASH] = "trash_s",
+};
+
+json_t *policy_json(struct hint *h, struct catalog_policy policy)
+{
+	uint16_t two[2];
+	const bool applies = catalog_two_sites(h->catalog, two);
+	json_t *o = json_object();
+
+	admin_put_text(o, "alone", policy.go_on ? "go-on" : "wait");
+	admin_put_text(o, "prefer", hint_site_name(h, applies ? two[policy.prefer == two[1]] : policy.prefer));
+	admin_put_text(o, "verdict", hint_site_name(h, policy.verdict));
+	admin_put_bool(o, "applies", applies);
+	admin_put_text(o, "compression", policy.compress ? "on" : "off");
+	for (unsigned i = 0; i < POLICY_TIMES && catalog_level(h->catalog) >= LEVEL_POLICY_TIMES; i++)
+		admin_put(o, policy_time_key[i], policy.time[i].seconds);
+	return o;
+}
+
+/* --- the sum --- */
+
+static void judge_growth(struct hint *h, struct cluster_status *status)
+{
+	const struct moves *m = &h->leader->jobs.moves;
+
+	STATUS_SET(status, files_growing, m->left.grow);
+	if (m->left.grow)
+		PROBLEM_ADD(status, FILES_GROWING, .n = m->left.grow);
+	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
+	         catalog_may_grow(h->catalog))
+		PROBLEM_ADD(status, FILES_UNCOUNTED);
+}
+
+/* For each site, a project that uses it and has fewer sites than the cluster gives to other files. */
+static json_t *narrow_projects(struct hint *h, unsigned sites)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *by_site = json_object();
+	struct catalog_project p;
+
+	for (const struct map_rule *r = map->rule; r < map->rule + map->rules; r++) {
+		if (map_safety_in(map, r->sites).sites >= sites || !catalog_project(h->catalog, r->project, &p))
+			continue;
+		for (const struct map_site *s = map->site; s < map->site + map->sites; s++)
+			if (r->sites >> (s->id - 1) & 1)
+				admin_put_text(by_site, s->name, p.name);
+	}
+	return by_site;
+}
+
+/* What the next failure costs is less than the shape promises while anything is amiss with the data. */
+static char *sum_up(struct hint *h, struct map_safety n, const struct problem_list *problems)
+{
+	const char *shape = describe_now(h, n), *first = NULL;
+	unsigned votes = 0;
+
+	FOR_EACH_IN(p, problems) {
+		if (*p->site)
+			return mem_printf("%s; if %s is lost now, those writes are lost", p->text, p->site);
+		if (!first && (p->about == ABOUT_DATA || p->about == ABOUT_PLACEMENT))
+			first = p->text;
+	}
+	FOR_EACH_VOTER(h, v)
+		votes += v->vote;
+	return mem_printf("%s%s%s%s%s", shape, health_local_exception(h, 0),
+	                  first ? ". At present it is less: " : "", first ? first : "",
+	                  votes == 1 ? ". One machine has the only vote: while it is down nothing is served, "
+	                               "and with its catalog all names are lost" : "");
+}
+
+void safety_judge(struct hint *h, struct cluster_status *status)
+{
+	const struct map_safety n = map_safety(catalog_map(h->catalog));
+	json_t *o = json_object();
+	char *text;
+
+	STATUS_SET(status, files_alone, judge_sites_alone(h, o, status));
+	judge_link_checks(h, status);
+	judge_growth(h, status);
+	if (n.sites == 1 || n.sites == 2)
+		PROBLEM_ADD(status, FEW_SITES, .detail = describe_now(h, n));
+	text = sum_up(h, n, &status->problems);
+	STATUS_SET_TEXT(status, status, safety, text);
+	mem_free(text);
+	(void)json_object_set_new(o, "narrow_projects", narrow_projects(h, n.sites));
+	STATUS_SET(status, copies, n.copies);
+	STATUS_SET(status, machines, n.machines);
+	STATUS_SET(status, sites, n.sites);
+	STATUS_SET(status, alone_policy,
+	           catalog_policy(h->catalog).go_on ? ALONE_POLICY_GO_ON : ALONE_POLICY_WAIT);
+	STATUS_SET_TEXT(status, status, verdict, hint_site_name(h, catalog_policy(h->catalog).verdict));
+	(void)json_object_set_new(o, "policy", policy_json(h, catalog_policy(h->catalog)));
+	(void)json_object_set_new(status->other, "safety", o);
+}

@@ -1,0 +1,314 @@
+/* Whether the dead disks of a machine may be drained without an order. Whatever an operator would have to
+ * confirm, or to weigh, is an obstacle. */
+#include "hint-server/quorum/jobs/auto_rebuild.h"
+
+#include "common/topology/capacity.h"
+#include "hint-server/quorum/jobs/drill_state.h"
+#include "hint-server/quorum/jobs/server_state.h"
+
+#define HEARD_WITHIN (2 * NSEC_SEC)
+
+#define FOR_EACH_CORE(map, s) \
+	for (const struct map_server *s = (map)->server; s < (map)->server + (map)->servers; s++)
+
+bool disk_works(const struct hint *h, server_id_t core)
+{
+	const struct sess *s = sessions_of_server(h, core);
+
+	return s && s->heard_at && hint_now(h) - s->heard_at < HEARD_WITHIN &&
+	       s->stats.disk_ms * NSEC_MSEC < DISK_HANGS_AFTER;
+}
+
+uint64_t disk_used(const struct sess *core)
+{
+	const uint64_t total = core->stats.total, rest = total - MIN(core->stats.free, total);
+
+	return rest - MIN(rest, capacity_reserve(total));
+}
+
+uint64_t rebuild_after_ms(const struct hint *h)
+{
+	return catalog_policy(h->catalog).time[POLICY_REBUILD_AFTER].seconds * (uint64_t)1000;
+}
+
+static bool is_on_machine(const struct map_server *core, server_id_t id, uint16_t site, const char *machine)
+{
+	return id == core->id || (site == core->site && machine[0] && strcmp(machine, core->machine) == 0);
+}
+
+bool rebuild_includes(const struct hint *h, const struct rebuild_plan *p, const struct map_server *core)
+{
+	return is_on_machine(p->first, core->id, core->site, core->machine) && !disk_works(h, core->id);
+}
+
+/* --- the state of the cluster --- */
+
+static bool site_works(const struct hint *h, uint16_t site)
+{
+	FOR_EACH_CORE(catalog_map(h->catalog), s)
+	if (s->site == site && disk_works(h, s->id))
+		return true;
+	return false;
+}
+
+static bool upgrade_is_open(const struct hint *h)
+{
+	const unsigned level = catalog_level(h->catalog);
+	bool open = h->env->levels.known > level;
+
+	FOR_EACH_VOTER(h, v)
+		open |= v->knows > level;
+	for (const struct sess *s = h->leader->sessions.table; s; s = s->hh.next)
+		open |= s->knows > level && !sess_lapsed(h, s);
+	return open;
+}
+
+static enum rebuild_obstacle standstill(const struct hint *h, uint16_t site)
+{
+	if (!site_works(h, site))
+		return OBSTACLE_SITE;
+	if (upgrade_is_open(h))
+		return OBSTACLE_UPGRADE;
+	if (catalog_restored(h->catalog).open)
+		return OBSTACLE_RESTORE;
+	return catalog_policy(h->catalog).verdict ? OBSTACLE_LINK_CUT : OBSTACLE_NONE;
+}
+
+bool rebuild_time_stands(const struct hint *h, const struct map_server *core)
+{
+	return standstill(h, core->site) != OBSTACLE_NONE;
+}
+
+static bool drill_runs(struct hint *h)
+{
+	json_t *state = drill_state(h);
+	const bool runs = json_object_get(state, "running");
+
+	json_decref(state);
+	return runs;
+}
+
+static bool has_replicas(const struct hint *h, const struct catalog_server *s)
+{
+	return s->kind == SERVER_CORE && hint_server_state(h, s) != SERVER_DRAINED;
+}
+
+/* Files do not move while another of their servers is down. And with two drained ones that are dead, flushes
+ * would be confirmed by the third alone (requests/alone.c). */
+static server_id_t other_machine(struct hint *h, const struct rebuild_plan *p, bool given_up)
+{
+	struct catalog_server s = {0};
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (has_replicas(h, &s) && !is_on_machine(p->first, s.id, s.site, s.machine) &&
+		    (given_up ? s.flags & CATALOG_SERVER_GIVEN_UP
+		              : !(s.flags & CATALOG_SERVER_GIVEN_UP) && !disk_works(h, s.id)))
+			return s.id;
+	return 0;
+}
+
+/* --- safety --- */
+
+/* With those that are drained already. */
+static unsigned dead_with_replicas(struct hint *h, const struct rebuild_plan *p)
+{
+	struct catalog_server s = {0};
+	unsigned n = 0;
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		n += has_replicas(h, &s) && is_on_machine(p->first, s.id, s.site, s.machine) &&
+		     !disk_works(h, s.id);
+	return n;
+}
+
+/* For files that may lie in these sites. `then` is the map without the dead disks. */
+static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struct map *then, uint64_t sites)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_safety now = map_safety_in(map, sites), left = map_safety_in(then, sites);
+
+	if (!(sites >> (p->first->site - 1) & 1))
+		return true;
+	if (left.sites < now.sites || left.machines < now.machines || left.copies < now.copies)
+		return false;
+	if (now.sites == REPLICAS)
+		return true;
+	/* The site has several replicas of a block, and has to keep them. */
+	if (map_site_servers(then, p->first->site) < REPLICAS + 1 - now.sites)
+		return false;
+	/* Flushes that wait for a dead disk go on without it once it is drained. */
+	if (now.sites == 2)
+		return catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2;
+	return now.machines == REPLICAS || (now.machines == 1 && dead_with_replicas(h, p) == 1);
+}
+
+static bool lowers_safety(struct hint *h, struct rebuild_plan *p)
+{
+	const struct map *map = catalog_map(h->catalog);
+	struct map *then = map_copy(map, 0);
+	bool lowers;
+
+	then->servers = 0;
+	FOR_EACH_CORE(map, s)
+	if (!rebuild_includes(h, p, s))
+		then->server[then->servers++] = *s;
+	lowers = !stays_safe(h, p, then, SITES_ALL);
+	for (const struct map_rule *r = map->rule; !lowers && r < map->rule + map->rules; r++) {
+		lowers = catalog_project_lives(h->catalog, r->project) && !stays_safe(h, p, then, r->sites);
+		p->project = lowers ? r->project : 0;
+	}
+	map_free(then);
+	return lowers;
+}
+
+static bool has_needed_log(struct hint *h, const struct rebuild_plan *p)
+{
+	struct catalog_log log = {0};
+
+	while (catalog_any_log_next(h->catalog, log.ino, &log)) {
+		const struct log_finding found = takeovers_find(h, &log);
+
+		for (unsigned k = 0; k < REPLICAS && found.state >= LOG_HOME_SILENT; k++) {
+			const struct map_server *s = map_find_server(catalog_map(h->catalog), found.server[k]);
+
+			if (s && rebuild_includes(h, p, s))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* --- space --- */
+
+struct load {
+	double used, weight;
+	unsigned disks;
+};
+
+static void load_add(struct load *l, uint64_t used, uint32_t weight)
+{
+	l->used += (double)used;
+	l->weight += weight;
+	l->disks++;
+}
+
+/* Bytes on the drained servers of the site that still have to find a place. Negative: that is not known. */
+static double still_leaving(struct hint *h, uint16_t site)
+{
+	struct catalog_server s = {0};
+	double bytes = 0;
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		if (s.site != site || !(s.flags & CATALOG_SERVER_DRAINED) || !has_replicas(h, &s))
+			continue;
+		if (!catalog_disk(h->catalog, s.id).known)
+			return -1;
+		bytes += (double)catalog_disk(h->catalog, s.id).used;
+	}
+	return bytes;
+}
+
+/* Where a site has several replicas of a block, they keep apart, whatever the weights. So the other disks of
+ * the same machine may get everything, and a small disk as much as a large one. */
+static double share_of(const struct hint *h, const struct rebuild_plan *p, const struct map_server *s,
+                       struct load site, struct load machine)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_server *machines[REPLICAS];
+	struct load among = site;
+
+	if (map_safety(map).sites == REPLICAS)
+		return s->weight / site.weight;
+	if (map_site_machines(map, s->site, machines) <= REPLICAS &&
+	    is_on_machine(p->first, s->id, s->site, s->machine))
+		among = machine;
+	return MAX(s->weight / among.weight, 1.0 / among.disks);
+}
+
+/* A dead disk has had what it last reported. Its blocks may have grown since, as those of the others have. */
+static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p)
+{
+	const struct map *map = catalog_map(h->catalog);
+	struct load dead = {0}, site = {0}, machine = {0};
+	double moves = still_leaving(h, p->first->site);
+
+	FOR_EACH_CORE(map, s)
+	{
+		const struct catalog_disk last = catalog_disk(h->catalog, s->id);
+		const struct sess *heard = space_heard(h, s->id);
+		const bool goes = rebuild_includes(h, p, s);
+
+		if (s->site != p->first->site)
+			continue;
+		if (moves < 0 || (goes ? !last.known : !heard))
+			return OBSTACLE_UNKNOWN_USAGE;
+		load_add(goes ? &dead : &site, goes ? last.used : disk_used(heard), s->weight);
+		if (!goes && is_on_machine(p->first, s->id, s->site, s->machine))
+			load_add(&machine, 0, s->weight);
+	}
+	moves += MAX(dead.used, site.used * dead.weight / site.weight);
+	FOR_EACH_CORE(map, s)
+	{
+		const struct sess *heard = space_heard(h, s->id);
+
+		if (s->site != p->first->site || rebuild_includes(h, p, s))
+			continue;
+		const uint64_t spare = heard->stats.total / 100 * REBUILD_SPARE_PERCENT;
+		const uint64_t takes = MIN(heard->stats.free - MIN(heard->stats.free, spare),
+		                           capacity_for_moves(heard->stats.total, heard->stats.free));
+
+		if (moves * share_of(h, p, s, site, machine) > (double)takes) {
+			p->peer = s->id;
+			return OBSTACLE_NO_ROOM;
+		}
+	}
+	return OBSTACLE_NONE;
+}
+
+/* --- the sum --- */
+
+/* Those that need the operator come before those that pass. */
+static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *p)
+{
+	enum rebuild_obstacle found = standstill(h, p->first->site);
+
+	if (found)
+		return found;
+	if ((p->peer = other_machine(h, p, false)) != 0)
+		return OBSTACLE_OTHER_DOWN;
+	if (lowers_safety(h, p))
+		return OBSTACLE_SAFETY;
+	if (catalog_files_alone(h->catalog, p->first->site) > 0)
+		return OBSTACLE_LONE_WRITES;
+	if (has_needed_log(h, p))
+		return OBSTACLE_INTENT_LOG;
+	if ((p->peer = other_machine(h, p, true)) != 0)
+		return OBSTACLE_OTHER_RUNS;
+	if ((found = judge_space(h, p)) != OBSTACLE_NONE)
+		return found;
+	if (catalog_can_drain(h->catalog, p->first->id, DRAIN_SAFE) != STATUS_OK)
+		return OBSTACLE_SAFETY;
+	if (drill_runs(h))
+		return OBSTACLE_DRILL;
+	return catalog_rebuild_pause_ms(h->catalog) ? OBSTACLE_PAUSE : OBSTACLE_NONE;
+}
+
+bool rebuild_plan(struct hint *h, const struct map_server *core, struct rebuild_plan *out)
+{
+	const uint64_t after = rebuild_after_ms(h);
+
+	*out = (struct rebuild_plan){.first = core};
+	if (disk_works(h, core->id))
+		return false;
+	FOR_EACH_CORE(catalog_map(h->catalog), s)
+	{
+		if (!rebuild_includes(h, out, s))
+			continue;
+		if (s < core)
+			return false;
+		out->disks++;
+		out->wait_ms = MAX(out->wait_ms, after - MIN(after, catalog_disk(h->catalog, s->id).silent_ms));
+	}
+	out->obstacle = find_obstacle(h, out);
+	return true;
+}
