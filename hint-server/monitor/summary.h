@@ -11,7 +11,7 @@
 #define SUMMARY_CHECKS_MAX 12u
 #define SUMMARY_SCHEDULES_MAX 5u
 
-/* An entry of a status' checks (problems/status.h). */
+/* An entry of a status' checks (status/status.h). */
 struct check {
 	char code[32];
 	unsigned severity;               /* enum severity */

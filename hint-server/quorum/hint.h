@@ -186,7 +186,7 @@ void hint_use_reports(struct hint *h, bool (*find)(void *ctx, server_id_t id, st
 #define HOST_BYTES 72
 void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES]); /* as in the status, or "" */
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
- * what problems/status.h lists, and {"server", "applied", "map", "incarnation",
+ * what status/status.h lists, and {"server", "applied", "map", "incarnation",
  *  "refused": [{"id", "addr", "server_addr"}] those that came with the id of a server that ran,
  *  "sites": [{"id", "name"}],
  *  "files": {"total", "stale", "unclean", "orphans", "held", "attention": [{"path" or null, "ino",
