@@ -15,7 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/wire/nbd_protocol.h"
+#include "common/wire/external/nbd_protocol.h"
 
 #define SPANS_MAX 192
 #define READS_PER_TURN 8

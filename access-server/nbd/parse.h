@@ -4,7 +4,7 @@
  * needed, or -EBADMSG with a reason in *why: the stream cannot be followed any further. */
 #pragma once
 
-#include "common/wire/nbd_protocol.h"
+#include "common/wire/external/nbd_protocol.h"
 
 struct nbd_option {
 	uint32_t code;

@@ -12,7 +12,7 @@
 #include "common/base/descriptors.h"
 #include "common/config/config.h"
 #include "common/tls/digest.h"
-#include "common/wire/nbd_protocol.h"
+#include "common/wire/external/nbd_protocol.h"
 
 #define HASH_BYTES 12
 #define NOTES "writers"

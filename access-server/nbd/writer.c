@@ -14,7 +14,7 @@
  * Announcement and marks are extended attributes of the image. Only the holder of one seat changes the mark of
  * the other, and ids are not used again, so old values do no harm. */
 #include "access-server/nbd/state.h"
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
 #include "common/admin/status/problems.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "common/wire/nbd_protocol.h"
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/nbd_protocol.h"
+#include "common/wire/external/qemu_locks.h"
 
 #include <stdarg.h>
 #include <stdio.h>

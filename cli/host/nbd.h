@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
-#include "common/wire/nbd_protocol.h"
+#include "common/wire/external/nbd_protocol.h"
 
 /* An export, and where to ask for it. */
 struct nbd_image {

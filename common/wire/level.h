@@ -26,7 +26,7 @@
 #define LEVEL_LEASELESS 26      /* a file that is being written is read without a lease */
 #define LEVEL_NAMED_SITES 26    /* sites need no prefix of their own; a core server keeps its site */
 #define LEVEL_NOTES 26          /* core servers keep notes for a rescue: attr_record.h, core-server/notes.h */
-#define LEVEL_PARTS 26          /* payloads in parts (net/outbox.c), READ_BACKGROUND, snapshot_chunk's payload */
+#define LEVEL_PARTS 26          /* payloads in parts (outbox.c), READ_BACKGROUND, snapshot_chunk's payload */
 #define LEVEL_PROBES 26         /* servers answer the probes of `distcloud check --network` */
 #define LEVEL_PROJECTS 26       /* projects: msg_projects.h */
 #define LEVEL_QUORUMS 26        /* machines, fewer than three copies, and lists of quorums that change */

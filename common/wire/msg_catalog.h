@@ -91,7 +91,7 @@
 	OP_FIELDS(X) X(u64, ino) X(u64, owner) X(u64, start) X(u64, end) X(u32, pid) X(u8, type) \
 	X(u8, flavour) X(u8, wait) X(u8, reader, 26)
 /* ends: the session gives the turn back, if it has one. locks: then, all its locks on QEMU's bytes
- * (common/wire/qemu_locks.h), as in op_reclaim. */
+ * (common/wire/external/qemu_locks.h), as in op_reclaim. */
 #define MSG_OP_TURN(X) OP_FIELDS(X) X(u64, ino) X(u8, ends) X(span, locks)
 #define MSG_OP_DRAIN(X) OP_FIELDS(X) X(u32, server) X(u8, drain) X(u8, confirmed, 26) /* drain 0: undo */
 #define MSG_OP_QUORUMS(X) OP_FIELDS(X) X(span, files) /* quorum_change.h; r_hold.first: the policy's number */

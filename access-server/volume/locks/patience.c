@@ -4,7 +4,7 @@
  * a read lock goes on for a while. But it may belong to a second start, and the lock may go because a migration
  * has begun since. So after a long wait the byte has to stay free for as long as that target needs to come. */
 #include "access-server/volume/locks/lock_table.h"
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 
 #include <fcntl.h>
 

@@ -16,7 +16,7 @@
  * - the state is in the ledger before anything is sent or answered, and a successor goes on in ENDING;
  * - it ends with its session. op_reclaim then asks for the locks, told or not. */
 #include "access-server/volume/locks/lock_table.h"
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 
 #include <fcntl.h>
 

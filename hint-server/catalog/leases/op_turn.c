@@ -10,7 +10,7 @@
 #include "hint-server/catalog/leases/locks.h"
 #include "hint-server/catalog/records/db.h"
 
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 
 #include <fcntl.h>
 

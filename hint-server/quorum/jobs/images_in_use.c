@@ -1,7 +1,7 @@
 /* Deleted disk images that stay open: a guest probably runs on each, and loses it when it stops. Programs'
  * temporary files are deleted and open as well, so an image is known by its locks, its stamps or its name. */
 #include "common/base/mem.h"
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 #include "hint-server/quorum/state.h"
 
 #include <sys/stat.h>

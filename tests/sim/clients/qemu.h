@@ -5,7 +5,7 @@
  * Unless a request brings its own memory, every page is one value, again and again; 0 is a hole. */
 #pragma once
 
-#include "common/wire/nbd_protocol.h"
+#include "common/wire/external/nbd_protocol.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/machine.h"
 

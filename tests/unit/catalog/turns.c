@@ -1,6 +1,6 @@
 /* Lock turns in the catalog: who gets one, who waits, and what its end may tell. The simulator's scenarios m*
  * have the protocol as a whole. */
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 #include "tests/unit/catalog/world.h"
 
 static uint64_t f;

@@ -1,5 +1,5 @@
 /* QEMU's locks at random: migrations that have to succeed, and races through faults that only one may win. */
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 #include "tests/sim/clients/racers.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/scenarios/migration/steps.h"

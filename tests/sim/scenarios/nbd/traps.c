@@ -1,7 +1,7 @@
 /* The traps of NBD (N1 to N10), and the promises that it could break by itself. */
 #include <fcntl.h>
 
-#include "common/wire/qemu_locks.h"
+#include "common/wire/external/qemu_locks.h"
 #include "tests/sim/scenarios/nbd/image.h"
 #include "tests/sim/world/simlink.h"
 
