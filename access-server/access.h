@@ -119,7 +119,7 @@ void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */
 #define ACCESS_VERBS 6
-extern const struct admin_verb access_verbs[ACCESS_VERBS];
+extern const struct admin_handler access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, json_t *o);
 
 /* --- admin_local.c --- */

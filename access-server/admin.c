@@ -192,11 +192,11 @@ static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status
 	return o;
 }
 
-const struct admin_verb access_verbs[ACCESS_VERBS] = {
-	{"stats", server_run_stats, 0},
-	{"file", run_file, 0},
-	{"waits", access_run_waits, 0},
-	{"open-files", run_open_files, 0},
-	{"local-files", access_run_local_files, 0},
-	{"invalidate", run_invalidate, 0},
+const struct admin_handler access_verbs[ACCESS_VERBS] = {
+	UNTYPED_HANDLER("stats", server_run_stats, 0),
+	UNTYPED_HANDLER("file", run_file, 0),
+	UNTYPED_HANDLER("waits", access_run_waits, 0),
+	UNTYPED_HANDLER("open-files", run_open_files, 0),
+	UNTYPED_HANDLER("local-files", access_run_local_files, 0),
+	UNTYPED_HANDLER("invalidate", run_invalidate, 0),
 };

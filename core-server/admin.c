@@ -257,15 +257,15 @@ static json_t *run_inventory(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-const struct admin_verb core_verbs[CORE_VERBS] = {
-	{"stats", server_run_stats, 0},
-	{"space", run_space, 0},
-	{"place", run_place, 0},
-	{"scrub", run_scrub, 0},
-	{"scrub-report", run_scrub_report, 0},
-	{"file", run_file, 0},
-	{"inventory", run_inventory, 0},
-	{"scrub-stop", run_scrub_stop, 0},
-	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
-	{"grow", run_grow, LEVEL_LARGE_STORES},
+const struct admin_handler core_verbs[CORE_VERBS] = {
+	UNTYPED_HANDLER("stats", server_run_stats, 0),
+	UNTYPED_HANDLER("space", run_space, 0),
+	UNTYPED_HANDLER("place", run_place, 0),
+	UNTYPED_HANDLER("scrub", run_scrub, 0),
+	UNTYPED_HANDLER("scrub-report", run_scrub_report, 0),
+	UNTYPED_HANDLER("file", run_file, 0),
+	UNTYPED_HANDLER("inventory", run_inventory, 0),
+	UNTYPED_HANDLER("scrub-stop", run_scrub_stop, 0),
+	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
+	UNTYPED_HANDLER("grow", run_grow, LEVEL_LARGE_STORES),
 };

@@ -83,6 +83,6 @@ bool core_large_step(struct core *c); /* false: the replica has to wait for the 
 
 /* --- admin.c --- */
 #define CORE_VERBS 10
-extern const struct admin_verb core_verbs[CORE_VERBS];
+extern const struct admin_handler core_verbs[CORE_VERBS];
 void core_stats(struct server *s, json_t *o);
 void core_report(struct server *s, struct server_report *r);

@@ -18,14 +18,14 @@ static const char usage[] =
 	"asked or formatted, 1 failed, 2 wrong usage or configuration.\n";
 
 /* All other questions are for the core: the leader's. */
-static const struct admin_verb verbs[] = {
-	{"stats", server_run_stats, 0},
-	{"overview", hint_server_run_overview, LEVEL_REPORTS},
-	{"ca-new", authority_run_new, LEVEL_TLS},
-	{"ca-sign", authority_run_sign, LEVEL_TLS},
-	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
-	{"backup", backup_run, 0},
-	{"incidents", hint_server_run_incidents, LEVEL_REPORTS},
+static const struct admin_handler verbs[] = {
+	UNTYPED_HANDLER("stats", server_run_stats, 0),
+	UNTYPED_HANDLER("overview", hint_server_run_overview, LEVEL_REPORTS),
+	UNTYPED_HANDLER("ca-new", authority_run_new, LEVEL_TLS),
+	UNTYPED_HANDLER("ca-sign", authority_run_sign, LEVEL_TLS),
+	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
+	UNTYPED_HANDLER("backup", backup_run, 0),
+	UNTYPED_HANDLER("incidents", hint_server_run_incidents, LEVEL_REPORTS),
 };
 
 static const struct server_ops ops = {

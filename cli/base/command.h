@@ -28,6 +28,15 @@ enum command_flag {
 	COMMAND_UNPARSED = 1 << 3,
 };
 
+/* What a command prints with --json. distcloud-json(7) is made from these. */
+struct command_result {
+	const struct schema *(*schema)(void);
+	const char *when; /* such as "With --network", if there are several */
+};
+
+#define RESULTS(...) ((const struct command_result[]){__VA_ARGS__, {0}})
+#define RESULT(name) RESULTS({schema_##name, NULL})
+
 struct command {
 	const char *words;    /* one or two: "server drain" */
 	const char *operands; /* for the list of commands: "ID"; NULL: none */
@@ -37,6 +46,7 @@ struct command {
 	unsigned arguments_min, arguments_max;
 	const struct command_option *const *options; /* OPTIONS(&one, &another); NULL: none */
 	unsigned flags;
+	const struct command_result *results;
 
 	/* What is wrong with the options' values, or NULL. Runs before anything is read. May be left out. */
 	const char *(*check)(const struct ctl *c);

@@ -1,9 +1,8 @@
 /* What every part of `distcloud` knows: the exit codes, one run of a command, and the fields of an answer. */
 #pragma once
 
+#include "common/admin/schema.h"
 #include "common/config/config.h"
-
-#include <jansson.h>
 
 /* Exit codes of the program, for scripts. */
 enum ctl_exit {
@@ -32,6 +31,14 @@ struct ctl {
 	struct ask *ask;
 	struct ctl_keys *keys;
 };
+
+/* Memory for replies and results, on the main thread. It lasts until the program ends, or until the end of the
+ * innermost block with CTL_ARENA_SCOPE. A loop that polls has that in its body, and must keep nothing of it. */
+struct arena *ctl_arena(void);
+#define CTL_ARENA_SCOPE \
+	__attribute__((cleanup(ctl_arena_pop), unused)) struct arena *outer_arena = ctl_arena_push()
+struct arena *ctl_arena_push(void); /* returns the outer one */
+void ctl_arena_pop(struct arena **outer);
 
 const char *ctl_text(const json_t *object, const char *key); /* "" if absent */
 uint64_t ctl_number(const json_t *object, const char *key);  /* 0 if absent */

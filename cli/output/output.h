@@ -5,6 +5,10 @@
 #include "common/admin/status/status.h"
 
 enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with a message */
+/* Prints a struct of SCHEMA() as JSON, without its internal fields. Returns as ctl_print_json(). */
+#define PRINT_JSON(name, value) \
+	ctl_print_json(arena_take_json(ctl_arena(), \
+	                               schema_encode(schema_##name(), (const struct name *){value}, false)))
 
 /* An argument, escaped for a terminal; lives until the second call after. Servers' answers come escaped. */
 const char *ctl_shown(const char *text);

@@ -16,6 +16,65 @@ static int width_in_bytes(const char *text, int width)
 	return width < 0 ? width - more : width + more;
 }
 
+static const char *cell_of(const struct table_column *column, const void *row)
+{
+	return row ? column->cell((const char *)row + column->offset) : column->title;
+}
+
+const char *table_row_text(const struct table_column *columns, const void *row)
+{
+	const char *line = "";
+
+	for (const struct table_column *c = columns; c->cell; c++) {
+		const char *text = cell_of(c, row);
+
+		line = arena_printf(ctl_arena(), "%s%*s%*s", line, width_in_bytes(text, c->width), text, c->gap,
+		                    "");
+	}
+	return line;
+}
+
+void table_print_list(const struct table_column *columns, const void *list)
+{
+	const struct any_list *rows = list;
+	struct table_column *fitted;
+	size_t n = 0;
+
+	while (columns[n].cell)
+		n++;
+	fitted = arena_dup(ctl_arena(), columns, (n + 1) * sizeof(*fitted));
+	for (struct table_column *c = fitted; c->cell; c++)
+		for (size_t i = 0; c->grows && i < rows->n; i++)
+			c->width = MIN(c->width, -(int)strlen(cell_of(c, rows->at[i])));
+	if (columns[0].title)
+		puts(table_row_text(fitted, NULL));
+	FOR_EACH_IN(row, rows) {
+		CTL_ARENA_SCOPE;
+
+		puts(table_row_text(fitted, row));
+	}
+}
+
+const char *cell_text(const void *member)
+{
+	return *(const char *const *)member ? *(const char *const *)member : "";
+}
+
+const char *cell_u32(const void *member)
+{
+	return cell_printf("%" PRIu32, *(const uint32_t *)member);
+}
+
+const char *cell_u64(const void *member)
+{
+	return cell_printf("%" PRIu64, *(const uint64_t *)member);
+}
+
+const char *cell_byte_count(const void *member)
+{
+	return ctl_size_text(*(const uint64_t *)member);
+}
+
 char *table_line(const struct column *columns, const json_t *row)
 {
 	char *line = mem_printf("%s", "");

@@ -129,15 +129,53 @@ json_t *admin_refuse(enum status *status, enum status why_status, const char *wh
 	return o;
 }
 
-const struct admin_verb *admin_find(const struct admin_verb *verbs, unsigned n, struct span name)
+bool admin_reject(struct admin_call *call, enum status status, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	call->refusal.error = arena_vprintf(call->arena, fmt, ap);
+	va_end(ap);
+	call->refusal.code = code_of(status);
+	call->status = status;
+	return false;
+}
+
+static json_t *run_typed(const struct admin_handler *handler, void *ctx, const json_t *args, enum status *status)
+{
+	const struct schema *request = handler->verb->request(), *reply = handler->verb->reply();
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.ctx = ctx, .arena = &arena, .asker = admin_asker(args)};
+	void *in = arena_alloc(&arena, request->bytes), *out = arena_alloc(&arena, reply->bytes);
+
+	if (!schema_decode(request, &arena, args, in))
+		admin_reject(&call, STATUS_INVALID, "the request cannot be read: %s", schema_error(request, in));
+	else if (handler->answer(&call, in, out))
+		return schema_encode(reply, out, true);
+	CHECK(call.status != STATUS_OK);
+	*status = call.status;
+	return TO_JSON(admin_refusal, &call.refusal);
+}
+
+static const char *name_of(const struct admin_handler *handler)
+{
+	return handler->verb ? handler->verb->name : handler->name;
+}
+
+static unsigned level_of(const struct admin_handler *handler)
+{
+	return handler->verb ? handler->verb->level : handler->level;
+}
+
+const struct admin_handler *admin_find(const struct admin_handler *verbs, unsigned n, struct span name)
 {
 	for (unsigned i = 0; i < n; i++)
-		if (strlen(verbs[i].name) == name.len && memcmp(verbs[i].name, name.p, name.len) == 0)
+		if (strlen(name_of(&verbs[i])) == name.len && memcmp(name_of(&verbs[i]), name.p, name.len) == 0)
 			return &verbs[i];
 	return NULL;
 }
 
-static json_t *refuse_unknown(const struct admin_verb *verbs, unsigned n, enum status *status)
+static json_t *refuse_unknown(const struct admin_handler *verbs, unsigned n, enum status *status)
 {
 	char text[256] = "this server knows the verbs";
 	size_t len = strlen(text);
@@ -145,20 +183,20 @@ static json_t *refuse_unknown(const struct admin_verb *verbs, unsigned n, enum s
 
 	for (unsigned i = 0; i < n && len < sizeof(text); i++)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s %s", i ? "," : "",
-		                        verbs[i].name);
+		                        name_of(&verbs[i]));
 	o = admin_refuse(status, STATUS_INVALID, text);
 	admin_put_text(o, "code", ADMIN_UNKNOWN_VERB);
 	return o;
 }
 
-static json_t *refuse_too_new(const struct admin_verb *verb, unsigned cluster_level, enum status *status)
+static json_t *refuse_too_new(const struct admin_handler *verb, unsigned cluster_level, enum status *status)
 {
 	char text[256];
 
 	snprintf(text, sizeof(text),
 	         "this needs level %u (distcloud %s), and the cluster is at level %u: finish the upgrade "
 	         "first; distcloud upgrade says what to do next",
-	         verb->level, level_version(verb->level), cluster_level);
+	         level_of(verb), level_version(level_of(verb)), cluster_level);
 	return admin_refuse(status, STATUS_NOT_PERMITTED, text);
 }
 
@@ -217,24 +255,24 @@ static json_t *read_args(const struct msg *m)
 	return args;
 }
 
-char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsigned cluster_level,
+char *admin_answer(const struct admin_handler *verbs, unsigned n, void *ctx, unsigned cluster_level,
                    const struct msg *m, struct msg *reply)
 {
-	const struct admin_verb *verb = admin_find(verbs, n, m->admin.verb);
+	const struct admin_handler *verb = admin_find(verbs, n, m->admin.verb);
 	json_t *args = read_args(m), *out;
 	const uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
 	enum status status = STATUS_OK;
 
 	if (!verb)
 		out = refuse_unknown(verbs, n, &status);
-	else if (m->admin.project && !is_for_members(verb->name))
+	else if (m->admin.project && !(verb->verb ? verb->verb->for_members : is_for_members(verb->name)))
 		out = admin_refuse(&status, STATUS_NOT_PERMITTED, NOT_FOR_MEMBERS);
 	else if (ino && !project_sees(m->admin.project, ino))
 		out = admin_refuse(&status, STATUS_NOT_FOUND, "no such inode in this project");
-	else if (cluster_level < verb->level)
+	else if (cluster_level < level_of(verb))
 		out = refuse_too_new(verb, cluster_level, &status);
 	else
-		out = verb->run(ctx, args, &status);
+		out = verb->verb ? run_typed(verb, ctx, args, &status) : verb->run(ctx, args, &status);
 	json_decref(args);
 	return admin_answer_with(out, status, reply);
 }

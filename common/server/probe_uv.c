@@ -154,10 +154,10 @@ static json_t *run_sync_time(void *ctx, const json_t *args, enum status *status)
 
 char *server_probe_answer(struct server *s, const struct msg *m, struct msg *reply)
 {
-	static const struct admin_verb verbs[] = {
-		{"probe", run_probe, LEVEL_PROBES},
-		{"reach", run_reach, LEVEL_PROBES},
-		{"sync-time", run_sync_time, LEVEL_PROBES},
+	static const struct admin_handler verbs[] = {
+		UNTYPED_HANDLER("probe", run_probe, LEVEL_PROBES),
+		UNTYPED_HANDLER("reach", run_reach, LEVEL_PROBES),
+		UNTYPED_HANDLER("sync-time", run_sync_time, LEVEL_PROBES),
 	};
 	struct question q = {s, m->via};
 

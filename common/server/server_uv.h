@@ -58,7 +58,7 @@ struct server_ops {
 	const char *usage;
 	enum server_kind kind;
 	const char *below;               /* directory of its key-value store; NULL: none to format */
-	const struct admin_verb *verbs;  /* with server_run_stats. A server without a session */
+	const struct admin_handler *verbs;  /* with server_run_stats. A server without a session */
 	unsigned n_verbs;                /* gets questions with other verbs in recv() */
 
 	/* Adds the server's own counters to what `distcloud server show` prints. */

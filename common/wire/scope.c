@@ -64,7 +64,7 @@ static bool sources_are_own(project_t p, struct span files)
 	S(install_reply, NEVER) S(close_reply, NEVER) S(space_reply, NEVER) S(forget, NEVER) \
 	S(bad_page, NEVER) S(pins, OWN(file)) S(changes, OWN(file)) S(pins_reply, NEVER) \
 	S(changes_reply, NEVER) \
-	/* --- administration, where struct admin_verb decides the rest; sessions --- */ \
+	/* --- administration, where struct admin_handler decides the rest; sessions --- */ \
 	S(admin, ITS_PROJECT) S(admin_reply, NO_FILE) S(report, NO_FILE) \
 	S(backup, NEVER) S(backup_reply, NEVER) \
 	S(heartbeat, OWN(behind_group)) /* wait_ino is for administrators */ \

@@ -7,8 +7,7 @@
  * texts. */
 #pragma once
 
-#include <jansson.h>
-
+#include "common/admin/schema.h"
 #include "common/topology/hint_list.h"
 #include "common/admin/status/table.h"
 
@@ -222,28 +221,17 @@ struct status_site {
 
 /* --- lists --- */
 
-/* Begins zeroed, and does not own its items; mem_free() `at`. That ends with NULL, unless it is NULL itself:
- * then the status has no such list. */
-#define DEFINE_LIST(name, type) \
-	struct name { \
-		type **at; \
-		size_t n; \
-	}
-
+/* These lists are on the heap: mem_free() `at`. If that is NULL, the status has no such list. */
 DEFINE_LIST(server_list, struct status_server);
 DEFINE_LIST(vote_list, const struct status_vote);
 DEFINE_LIST(problem_list, struct status_problem);
 DEFINE_LIST(home_list, struct status_home);
 DEFINE_LIST(cert_list, struct status_cert);
 DEFINE_LIST(site_list, struct status_site);
-DEFINE_LIST(text_list, const char);
 
 void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room for one more */
 #define LIST_BEGIN(list) ((list)->at = list_grown((list)->at, (list)->n))
 #define LIST_ADD(list, item) (LIST_BEGIN(list), (list)->at[(list)->n] = (item), (list)->n++)
-/* The list must not change meanwhile. */
-#define FOR_EACH_IN(item, list) \
-	for (typeof(*(list)->at) *item##_at = (list)->at, item; item##_at && (item = *item##_at); item##_at++)
 
 /* --- the whole --- */
 

@@ -16,7 +16,7 @@ static json_t *run_double(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-static const struct admin_verb verbs[] = {{"double", run_double, 0}, {"other", run_double, 26}};
+static const struct admin_handler verbs[] = {UNTYPED_HANDLER("double", run_double, 0), UNTYPED_HANDLER("other", run_double, 26)};
 static unsigned level = 25;
 
 static char *answer(const char *verb, const char *json, enum status *status)

@@ -17,7 +17,7 @@ Test(core_admin, counts_a_large_file_in_several_answers)
 	uint64_t blocks = 0, bytes = 0, answers = 0;
 	enum status status = STATUS_OK;
 	json_t *args, *next = NULL;
-	const struct admin_verb *file = core_verbs;
+	const struct admin_handler *file = core_verbs;
 	struct rig rig;
 
 	while (strcmp(file->name, "file") != 0)
