@@ -128,31 +128,14 @@ static const char *name_or_other(const char *name, const json_t *other, const ch
 	return *name || !given ? name : given;
 }
 
-const char *server_kind_name(enum server_kind kind)
-{
-	return name_of(TYPE_KIND, kind);
-}
-
 const char *server_kind_text(const struct status_server *s)
 {
 	return name_or_other(server_kind_name(s->kind), s->other, "kind");
 }
 
-const char *server_state_name(enum server_state state)
-{
-	return name_of(TYPE_STATE, state);
-}
-
 const char *server_state_text(const struct status_server *s)
 {
 	return name_or_other(server_state_name(s->state), s->other, "state");
-}
-
-enum server_state server_state_named(const char *name)
-{
-	unsigned state;
-
-	return value_of(TYPE_STATE, name, &state) ? (enum server_state)state : SERVER_STATE_UNKNOWN;
 }
 
 const char *vote_goal_name(enum hint_goal goal)
@@ -185,16 +168,6 @@ bool problem_is_stall(const struct status_problem *p)
 	return strncmp(problem_code_text(p), "stall-", strlen("stall-")) == 0;
 }
 
-const char *severity_name(enum severity s)
-{
-	return name_of(TYPE_SEVERITY, s);
-}
-
-const char *cert_state_name(enum cert_state state)
-{
-	return name_of(TYPE_CERT, state);
-}
-
 /* 0 if it does not know the name. */
 static unsigned value_at(enum type type, const json_t *o, const char *key)
 {
@@ -203,19 +176,9 @@ static unsigned value_at(enum type type, const json_t *o, const char *key)
 	return value_of(type, json_string_value(json_object_get(o, key)), &value) ? value : 0;
 }
 
-const char *intent_state_name(enum intent_state state)
-{
-	return name_of(TYPE_INTENT, state);
-}
-
 enum intent_state intent_state_of(const json_t *log)
 {
 	return (enum intent_state)value_at(TYPE_INTENT, log, "state");
-}
-
-const char *intent_cause_name(enum intent_cause cause)
-{
-	return name_of(TYPE_CAUSE, cause);
 }
 
 enum intent_cause intent_cause_of(const json_t *log)
@@ -223,19 +186,9 @@ enum intent_cause intent_cause_of(const json_t *log)
 	return (enum intent_cause)value_at(TYPE_CAUSE, log, "cause");
 }
 
-const char *drill_phase_name(enum drill_phase phase)
-{
-	return name_of(TYPE_PHASE, phase);
-}
-
 enum drill_phase drill_phase_of(const json_t *running)
 {
 	return (enum drill_phase)value_at(TYPE_PHASE, running, "phase");
-}
-
-const char *drill_result_name(enum drill_result result)
-{
-	return name_of(TYPE_RESULT, result);
 }
 
 enum drill_result drill_result_of(const json_t *report)

@@ -33,19 +33,10 @@ const char *server_state_text(const struct status_server *s);
 const char *problem_code_text(const struct status_problem *p);
 
 /* For other answers than the status, which name the same things. */
-const char *server_kind_name(enum server_kind kind); /* "" for 0 */
-const char *server_state_name(enum server_state state);
-enum server_state server_state_named(const char *name);
 const char *vote_goal_name(enum hint_goal goal);
 bool vote_goal_named(const char *name, enum hint_goal *out); /* false: there is no such goal */
 const char *problem_code_name(enum problem_code code);
-const char *severity_name(enum severity s);
 
-const char *cert_state_name(enum cert_state state);
-const char *intent_state_name(enum intent_state state);
-const char *intent_cause_name(enum intent_cause cause);
-const char *drill_phase_name(enum drill_phase phase);
-const char *drill_result_name(enum drill_result result);
 
 /* Of an object in an answer or in the catalog, which may be NULL. */
 enum intent_state intent_state_of(const json_t *log);

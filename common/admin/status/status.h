@@ -8,23 +8,10 @@
 #pragma once
 
 #include "common/admin/schema.h"
-#include "common/topology/hint_list.h"
+#include "common/admin/status/names.h"
 #include "common/admin/status/table.h"
 
 /* --- names --- */
-
-enum server_state {
-	SERVER_STATE_UNKNOWN, /* one of a later release */
-	SERVER_UP,
-	SERVER_LAPSED,   /* its heartbeats are overdue, but its session may come back */
-	SERVER_ENDED,    /* it has no session */
-	SERVER_BLANK,    /* its disk has lost what it had */
-	SERVER_DRAINING, /* it has a session, and its replicas are moving to others */
-	SERVER_DRAINED,  /* they have moved; it may run or not */
-	SERVER_SILENT,   /* a hint server that the leader does not hear */
-};
-
-enum severity { SEVERITY_NOTICE, SEVERITY_WARNING, SEVERITY_ERROR, SEVERITY_CRITICAL };
 
 /* What a problem endangers. `distcloud server ok-to-stop` goes by it, also that of earlier releases. */
 enum problem_about {
@@ -44,34 +31,6 @@ enum problem_code {
 	PROBLEMS(X)
 #undef X
 };
-
-/* Of the following, UNKNOWN is one of a later release, or there is none. */
-
-enum cert_state {
-	CERT_STATE_UNKNOWN,
-	CERT_STATE_NONE, /* the server has never had a certificate */
-	CERT_STATE_PENDING,
-	CERT_STATE_VALID,
-	CERT_STATE_RENEWING,
-	CERT_STATE_REVOKED,
-};
-
-/* Of a file's intent log, and why it waits. */
-enum intent_state { INTENT_UNKNOWN, INTENT_IN_USE, INTENT_RECOVERABLE, INTENT_WAITS, INTENT_TAKEN_OVER };
-enum intent_cause { INTENT_CAUSE_UNKNOWN, INTENT_CAUSE_SILENT, INTENT_CAUSE_NEW_DISK, INTENT_CAUSE_BAD_PAGE };
-
-enum drill_phase { DRILL_PHASE_UNKNOWN, DRILL_PHASE_PREPARING, DRILL_PHASE_FAULT, DRILL_PHASE_RECOVERY };
-
-enum drill_result {
-	DRILL_RESULT_UNKNOWN,
-	DRILL_RESULT_PASSED,
-	DRILL_RESULT_FAILED,
-	DRILL_RESULT_ABORTED,
-	DRILL_RESULT_SKIPPED,
-};
-
-/* What one of two data sites does without the other. */
-enum alone_policy { ALONE_POLICY_UNKNOWN, ALONE_POLICY_WAIT, ALONE_POLICY_GO_ON };
 
 /* --- entries --- */
 
