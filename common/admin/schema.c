@@ -389,6 +389,8 @@ static void write_fields(const struct schema *s, const void *entry, json_t *o, c
 	if (source != copied)
 		(void)json_object_update_missing(o, (json_t *)source);
 	FOR_EACH_FIELD(f, s) {
+		if (f->optional && !is_given(f, entry) && !value_of(f, source))
+			continue; /* another field may have the same key, for a value of another type */
 		if (f->type == FIELD_INLINE && (!f->optional || is_given(f, entry)))
 			write_fields(f->schema(), (const char *)entry + f->value_at, o, source, with_internal);
 		else if (f->type != FIELD_INLINE && f->type != FIELD_LOCAL && !f->map_key)
