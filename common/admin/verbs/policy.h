@@ -1,0 +1,47 @@
+/* The leader's verbs for what the operator chooses for the whole cluster. */
+#pragma once
+
+#include "common/admin/status/names.h"
+#include "common/admin/verb.h"
+
+#define COMPRESSION_POLICIES(X) X(COMPRESSION_POLICY_OFF, "off") X(COMPRESSION_POLICY_ON, "on")
+SCHEMA_ENUM(compression_policy, COMPRESSION_POLICY_UNKNOWN, COMPRESSION_POLICIES);
+
+/* A reply has these from LEVEL_POLICY_TIMES on. */
+#define POLICY_TIME_FIELDS(X) \
+	X(NUMBER, scrub_every_s, OPTIONAL, DOC("0: never")) \
+	X(NUMBER, rebuild_after_s, OPTIONAL, DOC("0: never")) \
+	X(NUMBER, trash_s, OPTIONAL, DOC("0: off"))
+
+#define CLUSTER_POLICY_FIELDS(X) \
+	X(ENUM(alone_policy), alone) \
+	X(TEXT, prefer) \
+	X(TEXT, verdict) \
+	X(FLAG, applies, DOC("exactly two sites have core servers")) \
+	X(ENUM(compression_policy), compression, DEFAULTED) \
+	POLICY_TIME_FIELDS(X) \
+	X(FLAG, changed, OPTIONAL, DOC("not in the status"))
+SCHEMA(cluster_policy, CLUSTER_POLICY_FIELDS);
+
+/* What is absent stays as it is. The words are the operator's, and the leader judges them. */
+#define POLICY_REQUEST_FIELDS(X) \
+	X(TEXT, alone, OPTIONAL) \
+	X(TEXT, prefer, OPTIONAL) \
+	X(TEXT, compression, OPTIONAL) \
+	POLICY_TIME_FIELDS(X)
+SCHEMA(policy_request, POLICY_REQUEST_FIELDS);
+
+/* The first reads only `alone` and `prefer`, the second also `compression`, and the third all. They are three
+ * verbs because an older leader would ignore a key that it does not know. */
+ADMIN_VERB(policy, "policy", policy_request, cluster_policy, .level = LEVEL_QUORUMS);
+ADMIN_VERB(policy_compression, "policy-compression", policy_request, cluster_policy,
+           .level = LEVEL_COMPRESSION);
+ADMIN_VERB(policy_times, "policy-times", policy_request, cluster_policy, .level = LEVEL_POLICY_TIMES);
+
+#define PAUSE_REQUEST_FIELDS(X) X(NUMBER, seconds, DEFAULTED) /* 0 ends the pause */
+SCHEMA(pause_request, PAUSE_REQUEST_FIELDS);
+#define PAUSE_REPLY_FIELDS(X) \
+	X(FLAG, changed, DOC("false if there was no pause to end")) \
+	X(NUMBER, paused_s, DOC("the length of the pause"))
+SCHEMA(pause_reply, PAUSE_REPLY_FIELDS);
+ADMIN_VERB(rebuild_pause, "rebuild-pause", pause_request, pause_reply, .level = LEVEL_REBUILD);
