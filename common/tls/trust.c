@@ -63,9 +63,11 @@ int trust_decode(struct span bytes, struct trust *out)
 	return cursor_done(&c) && sum == hash64(bytes.p, bytes.len - 8) ? 0 : ERR_CORRUPT;
 }
 
+const char *const tls_mode_names[] = {"off", "offered", "demanded"};
+
 const char *tls_mode_name(enum tls_mode mode)
 {
-	return mode == TLS_DEMANDED ? "demanded" : mode == TLS_OFFERED ? "offered" : "off";
+	return tls_mode_names[mode <= TLS_DEMANDED ? mode : TLS_OFF];
 }
 
 bool tls_cert_set(struct tls_cert *out, struct span der)

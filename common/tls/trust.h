@@ -44,6 +44,7 @@ bool trust_revokes(const struct trust *t, server_id_t id, uint32_t generation);
 size_t trust_encode(const struct trust *t, uint8_t out[TRUST_BYTES_MAX]);
 MUST_CHECK int trust_decode(struct span bytes, struct trust *out); /* ERR_CORRUPT */
 
+extern const char *const tls_mode_names[TLS_DEMANDED + 1];
 const char *tls_mode_name(enum tls_mode mode);
 /* False, and *out is none, if there are too many bytes. */
 bool tls_cert_set(struct tls_cert *out, struct span der);
