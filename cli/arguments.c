@@ -12,7 +12,7 @@
 
 static void say_wrong_usage(const char *what, const struct command *of)
 {
-	fprintf(stderr, "distcloud: %s; see distcloud%s%s --help\n", what, of ? " " : "", of ? of->words : "");
+	fail("%s; see distcloud%s%s --help", what, of ? " " : "", of ? of->words : "");
 }
 
 /* How many of the words are the command's; 0: they do not begin with it. */
@@ -50,25 +50,22 @@ const struct command *arguments_command(char **words)
 /* If the first word begins a command, says what can follow it. */
 static void say_no_command(char **words)
 {
-	unsigned n = 0;
+	char known[512] = "";
 
 	FOR_EACH_ROW(row) {
 		const char *second = command_word_after(row->command, words[0]);
+		const size_t len = strlen(known);
 
-		if (!second)
-			continue;
-		if (n++ > 0)
-			fprintf(stderr, ", %s", second);
-		else if (words[1])
-			fprintf(stderr, "distcloud: %s has no subcommand \"%s\"; it has %s", words[0], words[1],
-			        second);
-		else
-			fprintf(stderr, "distcloud: %s needs a subcommand: %s", words[0], second);
+		if (second)
+			snprintf(known + len, sizeof(known) - len, "%s%s", len ? ", " : "", second);
 	}
-	if (n == 0)
+	if (!known[0])
 		say_wrong_usage("there is no such command", NULL);
+	else if (words[1])
+		fail("%s has no subcommand \"%s\"; it has %s; see distcloud %s --help", words[0], words[1],
+		     known, words[0]);
 	else
-		fprintf(stderr, "; see distcloud %s --help\n", words[0]);
+		fail("%s needs a subcommand: %s; see distcloud %s --help", words[0], known, words[0]);
 }
 
 /* False, with a message, unless the command takes these arguments and options. */
@@ -114,8 +111,8 @@ static bool has_options_before_unparsed(int argc, char **argv)
 	if (words <= argv + 1 || !find_command(words, true) || find_command(words, false) || !words[1] ||
 	    words[1][0] == '-')
 		return false;
-	fprintf(stderr, "distcloud: --config, --json and --timeout are not for \"%s %s\": leave them out; see "
-	                "distcloud %s --help\n", words[0], words[1], words[0]);
+	fail("--config, --json and --timeout are not for \"%s %s\": leave them out; see "
+	     "distcloud %s --help", words[0], words[1], words[0]);
 	return true;
 }
 

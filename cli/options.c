@@ -158,8 +158,7 @@ static bool take_timeout(struct ctl *c, const char *text)
 {
 	if (time_parse(text, &c->timeout) && c->timeout > 0)
 		return true;
-	fprintf(stderr, "distcloud: --timeout %s: use a duration such as 500ms or 5s\n", text);
-	return false;
+	return fail("--timeout %s: use a duration such as 500ms or 5s", text);
 }
 
 int options_skip_common(int argc, char **argv)
@@ -202,7 +201,7 @@ static enum options_result read_known(int argc, char **argv, struct ctl *c, cons
 		case 'V':
 			return OPTIONS_VERSION;
 		case '?':
-			fputs("distcloud: see distcloud --help\n", stderr);
+			fail("see distcloud --help");
 			return OPTIONS_WRONG;
 		default:
 			*given++ = (struct given_option){known[option - VALUE_FIRST].name, optarg};

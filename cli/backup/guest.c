@@ -28,7 +28,7 @@ void row_warn(json_t *row, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	fail("warning: %s", text);
+	ctl_warn("warning: %s", text);
 	json_array_append_new(json_object_get(row, "warnings"), admin_path(text));
 }
 

@@ -102,7 +102,7 @@ static enum ctl_exit run_list(struct ctl *c, const char *given)
 		}
 	}
 	if (t.fault) {
-		fail("warning: %s", t.fault);
+		ctl_warn("warning: %s", t.fault);
 		code = worse(code, CTL_DEGRADED);
 	}
 	json_array_foreach(rows, i, row)

@@ -247,9 +247,10 @@ static bool report(const struct restore *r)
 	              (json_int_t)m->time_ms, "path", admin_path(r->path), "files", files, "proxmox",
 	              r->config ? admin_path(r->config) : json_null(), "lacks", m->lacks);
 	json_array_foreach(m->lacks, i, lack)
-		fail("notice: this backup is incomplete: it lacks %s", shown(json_string_value(lack), NULL));
+		ctl_warn("notice: this backup is incomplete: it lacks %s",
+		         shown(json_string_value(lack), NULL));
 	if (r->unowned)
-		fail("notice: the files are yours, since only root can give them their owners");
+		ctl_warn("notice: the files are yours, since only root can give them their owners");
 	if (r->ctl->json)
 		good = ctl_print_json(o) == CTL_OK;
 	else

@@ -57,8 +57,8 @@ static void add_row(struct job *j, json_t *row)
 
 	json_array_append_new(j->rows, row);
 	json_array_foreach(json_object_get(row, "lacks"), i, lack)
-		fail("notice: the backup of %s is incomplete: it lacks %s", shown(ctl_text(row, "guest"), NULL),
-		     shown(json_string_value(lack), NULL));
+		ctl_warn("notice: the backup of %s is incomplete: it lacks %s",
+		         shown(ctl_text(row, "guest"), NULL), shown(json_string_value(lack), NULL));
 	if (j->ctl->json)
 		return;
 	if (ctl_is(row, "state", "saved"))
@@ -277,7 +277,7 @@ static bool run_guests(struct job *j, bool *mended)
 	j->night.time_ms = (uint64_t)(clock_wall() / NSEC_MSEC);
 	*mended = j->target.fault;
 	if (*mended)
-		fail("warning: %s, and is written anew; see distcloud backup verify", j->target.fault);
+		ctl_warn("warning: %s, and is written anew; see distcloud backup verify", j->target.fault);
 	sweep(&j->target);
 	if (!j->settings.each)
 		back_up(j, &j->source);
@@ -354,7 +354,7 @@ static enum ctl_exit run_job(const struct ctl *c, const char *dir, const json_t 
 	if (scheduled)
 		j.settings.to = ctl_text(scheduled, "target");
 	if (!j.settings.keep && ctl_has(c, &backup_min_age))
-		fail("notice: --min-age has no effect, since nothing is deleted without --keep");
+		ctl_warn("notice: --min-age has no effect, since nothing is deleted without --keep");
 	if (run_guests(&j, &mended))
 		code = conclude(&j, mended ? CTL_DEGRADED : CTL_OK, j.target.fault);
 	else
@@ -392,8 +392,8 @@ static enum ctl_exit run_one(const struct ctl *c, const json_t *jobs, const char
 
 	if (job || ctl_has(c, &backup_to))
 		return run_job(c, job ? ctl_text(job, "path") : dir, job, rows);
-	fail("--to is missing, and this machine has no job for %s that you can read", shown(dir, NULL));
-	return CTL_USAGE;
+	return fail_with(CTL_USAGE, "--to is missing, and this machine has no job for %s that you can read",
+	                 shown(dir, NULL));
 }
 
 static enum ctl_exit run(struct ctl *c, const char *dir)

@@ -132,8 +132,8 @@ static enum ctl_exit start(const struct ctl *c, json_t *job)
 		       time_format((nsec_t)ctl_number(job, "min_age_s") * NSEC_SEC, age),
 		       time_format((nsec_t)ctl_number(job, "full_every_s") * NSEC_SEC, full));
 	if (!timed)
-		fail("no timer runs it yet, since that needs systemd and the usual configuration file: "
-		     "let cron call distcloud backup run every night");
+		ctl_warn("no timer runs it yet, since that needs systemd and the usual configuration file: "
+		         "let cron call distcloud backup run every night");
 	return timed ? CTL_OK : CTL_DEGRADED;
 }
 

@@ -199,7 +199,7 @@ static int lock(struct target *t, int flags, int how)
 		return 0;
 	if (errno != EWOULDBLOCK)
 		return -errno;
-	fprintf(stderr, "distcloud: waiting for another command in %s\n", shown(t->path, NULL));
+	ctl_warn("waiting for another command in %s", shown(t->path, NULL));
 	return flock(t->lock, how) < 0 ? -errno : 0;
 }
 

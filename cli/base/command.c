@@ -16,18 +16,15 @@ bool ctl_confirm(const struct ctl *c)
 	fflush(stdout);
 	if (ctl_has(c, &option_yes))
 		return true;
-	if (!isatty(STDIN_FILENO)) {
-		fputs("distcloud: nothing is changed: there is no terminal to ask at, so add --yes\n", stderr);
-		return false;
-	}
+	if (!isatty(STDIN_FILENO))
+		return fail("nothing is changed: there is no terminal to ask at, so add --yes");
 	fputs("Go on? [y/N] ", stderr);
 	if (!fgets(line, sizeof(line), stdin))
 		fputc('\n', stderr);
 	line[strcspn(line, " \r\n")] = '\0';
 	if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
 		return true;
-	fputs("distcloud: nothing is changed\n", stderr);
-	return false;
+	return fail("nothing is changed");
 }
 
 unsigned ctl_values(const struct ctl *c, const struct command_option *option, const char **out, unsigned max)

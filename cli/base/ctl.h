@@ -1,16 +1,9 @@
-/* What every part of `distcloud` knows: the exit codes, one run of a command, and the fields of an answer. */
+/* What every part of `distcloud` knows: how to fail, one run of a command, and the fields of an answer. */
 #pragma once
 
+#include "cli/base/fail.h"
 #include "common/admin/schema.h"
 #include "common/config/config.h"
-
-/* Exit codes of the program, for scripts. */
-enum ctl_exit {
-	CTL_OK = 0,
-	CTL_DEGRADED = 1, /* status: the cluster works, but something wants attention */
-	CTL_FAILED = 2,   /* no answer, or the answer was an error */
-	CTL_USAGE = 64,
-};
 
 struct given_option {
 	const char *name;  /* in full, without the hyphens */

@@ -26,7 +26,7 @@ static struct cert_view *await(struct ctl *c, obstacle_of *obstacle, bool absent
 		if (!why)
 			return view;
 		if (late)
-			fprintf(stderr, "distcloud: %s: %s\n", otherwise, why);
+			fail("%s: %s", otherwise, why);
 		mem_free(why);
 		cert_view_free(view);
 		if (late)
@@ -101,10 +101,8 @@ static bool make_ca(struct ctl *c)
 		ask_pause(c->ask, LOOK_EVERY);
 	}
 	if (status && !json_object_get(answer, "ca"))
-		fprintf(stderr,
-		        "distcloud: hint server %" PRIu32 " has made no CA: see its log, and repeat the "
-		        "command\n",
-		        status->leader);
+		fail("hint server %" PRIu32 " has made no CA: see its log, and repeat the "
+		     "command", status->leader);
 	made = json_object_get(answer, "ca") && set_mode(c, TLS_OFFERED, json_object_get(answer, "ca"));
 	json_decref(answer);
 	status_free(status);
@@ -136,11 +134,9 @@ static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 
 	if (!get_mode(c, &mode, &own))
 		return CTL_FAILED;
-	if (!own) {
-		fprintf(stderr, "distcloud: %s has no certificate yet: run distcloud cert offer first\n",
-		        mode == TLS_OFF ? "the cluster" : "this command");
-		return CTL_FAILED;
-	}
+	if (!own)
+		return fail_with(CTL_FAILED, "%s has no certificate yet: run distcloud cert offer first",
+		                 mode == TLS_OFF ? "the cluster" : "this command");
 	if (mode == TLS_OFFERED) {
 		view = await(c, cert_first_unready, true, "TLS cannot be demanded");
 		if (!view)
@@ -160,7 +156,7 @@ static void drop_own(struct ctl *c)
 	memset(&c->keys->ring, 0, sizeof(c->keys->ring));
 	ask_use_keys(c->ask, &c->keys->ring, NULL);
 	if (keyring_save(&c->keys->ring, KEYRING_ALL, c->keys->dir, why, sizeof(why)) < 0)
-		fprintf(stderr, "distcloud: %s; remove that directory\n", why);
+		fail("%s; remove that directory", why);
 }
 
 /* A server that still demands TLS could not be told that there is none any more. */
@@ -202,8 +198,7 @@ static bool parse_id(const char *text, server_id_t *id)
 	*id = (server_id_t)n;
 	if (*text >= '1' && *text <= '9' && !*end && n < SERVER_LEADER)
 		return true;
-	fprintf(stderr, "distcloud: %s is not a number that distcloud cert show lists\n", ctl_shown(text));
-	return false;
+	return fail("%s is not a number that distcloud cert show lists", ctl_shown(text));
 }
 
 static bool order_for(struct ctl *c, const char *verb, server_id_t id)
@@ -233,7 +228,7 @@ static bool renew_all(struct ctl *c)
 	if (!view)
 		return false;
 	if (view->mode == TLS_OFF) {
-		fputs("distcloud: the cluster has no CA: run distcloud cert offer\n", stderr);
+		fail("the cluster has no CA: run distcloud cert offer");
 		good = false;
 	}
 	FOR_EACH_IN(cert, &view->certs)
@@ -265,11 +260,10 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 
 	if (!parse_id(text, &id))
 		return CTL_USAGE;
-	if (id == c->keys->ring.name.id) {
-		fputs("distcloud: that is this command's own certificate: distcloud cert renew admin replaces "
-		      "and revokes it\n", stderr);
-		return CTL_FAILED;
-	}
+	if (id == c->keys->ring.name.id)
+		return fail_with(CTL_FAILED,
+		                 "that is this command's own certificate: distcloud cert renew admin replaces "
+		                 "and revokes it");
 	if (!order_for(c, "cert-revoke", id))
 		return CTL_FAILED;
 	view = await(c, cert_first_unaware, false, "it is revoked, but not everywhere yet");

@@ -28,7 +28,7 @@ json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args)
 	if (rc == 0)
 		return reply;
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s\n", ctl_text(reply, "error"));
+		fail("%s", ctl_text(reply, "error"));
 	json_decref(reply);
 	return NULL;
 }
@@ -77,7 +77,7 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 	                 (int)(server ? server->kind : SERVER_ADMIN), "machine", machine, "project",
 	                 server ? server->project : 0);
 	if (tls_key_new(&key) < 0) {
-		fputs("distcloud: OpenSSL makes no key\n", stderr);
+		fail("OpenSSL makes no key");
 	} else if (status && (!server || ownership_allows_cert(c, status, server))) {
 		admin_put_hex(args, "key", key.public, sizeof(key.public));
 		recorded = ctl_cert_order(c, "cert-issue", json_incref(args));
@@ -89,10 +89,9 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 			ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
 	if (recorded && !signing.done)
-		fputs("distcloud: no hint server that answers has the CA's key; distcloud cert show says which "
-		      "ones do not answer. If the key is lost, replace the CA "
-		      "(how-to/replace-the-ca.md in the manual)\n",
-		      stderr);
+		fail("no hint server that answers has the CA's key; distcloud cert show says which "
+		     "ones do not answer. If the key is lost, replace the CA "
+		     "(how-to/replace-the-ca.md in the manual)");
 	json_decref(recorded);
 	json_decref(args);
 	status_free(status);
@@ -110,8 +109,7 @@ static bool issue_into(struct ctl *c, const struct config *server, const char *d
 		if (keyring_save(out, KEYRING_TRUST | KEYRING_CERT, dir, why, sizeof(why)) == 0)
 			return true;
 	}
-	fprintf(stderr, "distcloud: %s\n", why);
-	return false;
+	return fail("%s", why);
 }
 
 bool ctl_issue_admin(struct ctl *c)
@@ -209,11 +207,11 @@ void ctl_borrow_ca_key(struct ctl *c)
 static bool may_issue(const struct ctl *c, const struct config *server)
 {
 	if (server->cluster != c->config->cluster)
-		return setup_fail("that server belongs to cluster %" PRIu64, server->cluster);
+		return fail("that server belongs to cluster %" PRIu64, server->cluster);
 	if (ctl_member_of(c))
-		return setup_fail("a project's machine cannot issue certificates: " KEYRING_MEMBER_REMEDY);
+		return fail("a project's machine cannot issue certificates: " KEYRING_MEMBER_REMEDY);
 	return server->kind == SERVER_ACCESS || access(server->directory, F_OK) == 0 ||
-	       setup_fail("%s is not there: mount its disk, or run distcloud format first", server->directory);
+	       fail("%s is not there: mount its disk, or run distcloud format first", server->directory);
 }
 
 /* A server that runs writes all its files when it renews, and nothing has to stop. */
@@ -227,8 +225,8 @@ static bool renew_into(struct ctl *c, const struct config *server, const char *d
 	json_decref(ordered);
 	while (ordered && (keyring_load(out, dir, why, sizeof(why)) < 0 || out->name.generation <= before)) {
 		if (clock_boottime() > end)
-			return setup_fail("server %" PRIu32 " has not written its keys to %s: see its log",
-			                  server->id, dir);
+			return fail("server %" PRIu32 " has not written its keys to %s: see its log",
+			            server->id, dir);
 		ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
 	return ordered != NULL;
@@ -281,10 +279,9 @@ static enum ctl_exit issue_by_leader(struct ctl *c, const struct status_cert *ce
 	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
 		good = renew_into(c, server, dir, in_use, ring);
 	} else if (in_use || (!lost && runs_unheard(cert, server))) {
-		good = setup_fail("server %" PRIu32
-		                  " runs with a valid certificate: distcloud cert renew %" PRIu32
-		                  " replaces that",
-		                  server->id, server->id);
+		good = fail("server %" PRIu32
+		            " runs with a valid certificate: distcloud cert renew %" PRIu32
+		            " replaces that", server->id, server->id);
 	} else {
 		make_dirs(server->directory);
 		good = issue_into(c, server, dir, ring) &&
@@ -315,15 +312,14 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 	char why[WHY_BYTES];
 
 	if (off && keyring_load(&ring, dir, why, sizeof(why)) < 0)
-		(void)setup_fail("the cluster has no CA, so the server needs no keys: delete %s, and start it",
-		                 dir);
+		fail("the cluster has no CA, so the server needs no keys: delete %s, and start it", dir);
 	else if (view)
 		code = issue_by_leader(c, cert_lookup(view, server->id), server, dir, &ring, bad);
 	else if (server->kind == SERVER_HINT && !off && bad & KEYRING_CERT && !ring.has_ca_key)
-		(void)setup_fail("without a leader this needs the CA's key, which %s lacks: first repair a "
-		                 "voter that has it. If none has, stop this server, and run distcloud catalog "
-		                 "restore %s, which makes a new CA (how-to/restore.md in the manual)",
-		                 dir, server->directory);
+		fail("without a leader this needs the CA's key, which %s lacks: first repair a "
+		     "voter that has it. If none has, stop this server, and run distcloud catalog "
+		     "restore %s, which makes a new CA (how-to/restore.md in the manual)", dir,
+		     server->directory);
 	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
 		code = issue_alone(c, server, dir);
 	cert_view_free(view);
@@ -339,10 +335,8 @@ static enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 		ctl_borrow_ca_key(c);
 		return ctl_issue_admin(c) ? say_issued(c, &c->keys->ring.name, c->keys->dir, "") : CTL_FAILED;
 	}
-	if (find_server(c, whose, &server, why) < 0) {
-		fprintf(stderr, "distcloud: %s\n", why);
-		return CTL_FAILED;
-	}
+	if (find_server(c, whose, &server, why) < 0)
+		return fail_with(CTL_FAILED, "%s", why);
 	if (!may_issue(c, &server))
 		return CTL_FAILED;
 	snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, server.directory);

@@ -55,10 +55,9 @@ bool cert_set_aside_ca_key(const char *dir)
 	const bool good = files_rename(from, to);
 
 	if (good)
-		(void)setup_fail("%s was damaged, and is kept as %s. The server gets the CA's key from another "
-		                 "voter; if there is none, replace the CA "
-		                 "(how-to/replace-the-ca.md in the manual)",
-		                 from, to);
+		ctl_warn("%s was damaged, and is kept as %s. The server gets the CA's key from another "
+		         "voter; if there is none, replace the CA "
+		         "(how-to/replace-the-ca.md in the manual)", from, to);
 	mem_free(from);
 	mem_free(to);
 	return good;
@@ -98,7 +97,7 @@ static bool sign_itself(const struct config *server, struct keyring *ring)
 	name.generation += GENERATIONS_UNSEEN;
 	keyring_machine(name.machine);
 	return keyring_issue(ring, name, clock_wall() / NSEC_SEC, ring) == 0 ||
-	       setup_fail("OpenSSL makes no certificate");
+	       fail("OpenSSL makes no certificate");
 }
 
 bool cert_repair(const struct config *server, const char *dir, struct keyring *found, unsigned bad)
@@ -109,7 +108,7 @@ bool cert_repair(const struct config *server, const char *dir, struct keyring *f
 	    (bad & KEYRING_CA_KEY && !cert_set_aside_ca_key(dir)))
 		return false;
 	return keyring_save(found, KEYRING_TRUST | KEYRING_CERT, dir, why, sizeof(why)) == 0 ||
-	       setup_fail("%s", why);
+	       fail("%s", why);
 }
 
 bool cert_restart(const struct ctl *c, const struct config *server)

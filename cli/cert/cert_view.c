@@ -88,7 +88,7 @@ static struct cert_view *view_of(struct ctl *c, const struct cluster_status *sta
 	const int rc = ctl_ask_leader(c, "certs", NULL, &view);
 
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s\n", ctl_text(view, "error"));
+		fail("%s", ctl_text(view, "error"));
 	if (rc < 0) {
 		json_decref(view);
 		return NULL;

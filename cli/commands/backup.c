@@ -96,13 +96,13 @@ static enum ctl_exit verify_directory(const struct ctl *c, const char *dir, stru
 	enum ctl_exit code = CTL_FAILED;
 
 	if (access(catalog, F_OK) == 0)
-		fprintf(stderr, "distcloud: %s is a hint server's directory: catalog restore without --confirm "
-		        "checks its catalog. For its images, name %s\n", ctl_shown(dir), ctl_shown(folder));
+		fail("%s is a hint server's directory: catalog restore without --confirm "
+		     "checks its catalog. For its images, name %s", ctl_shown(dir), ctl_shown(folder));
 	else if ((path = catalog_image_find(r, folder)) || (path = catalog_image_find(r, dir)))
 		code = show(c, path, "is sound", &r->image);
 	else
-		fprintf(stderr, "distcloud: %s has no sound image%s: name a file to see what is wrong with "
-		        "it\n", ctl_shown(dir), r->cluster ? " of this cluster" : "");
+		fail("%s has no sound image%s: name a file to see what is wrong with "
+		     "it", ctl_shown(dir), r->cluster ? " of this cluster" : "");
 	mem_free(path);
 	mem_free(folder);
 	mem_free(catalog);
@@ -118,18 +118,15 @@ static enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path)
 	struct stat st;
 
 	if (access(c->config_path, F_OK) == 0 || c->config_given) {
-		if (config_load(&config, c->config_path, why, sizeof(why)) < 0) {
-			fprintf(stderr, "distcloud: %s; --config names the cluster's file\n", why);
-			return CTL_FAILED;
-		}
+		if (config_load(&config, c->config_path, why, sizeof(why)) < 0)
+			return fail_with(CTL_FAILED, "%s; --config names the cluster's file", why);
 		r.cluster = config.cluster;
 	}
 	if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
 		return verify_directory(c, path, &r);
 	if (catalog_image_load(&r, path) == 0)
 		return show(c, path, "is sound", &r.image);
-	fprintf(stderr, "distcloud: %s %s\n", ctl_shown(path), r.why);
-	return CTL_FAILED;
+	return fail_with(CTL_FAILED, "%s %s", ctl_shown(path), r.why);
 }
 
 /* --- save --- */
@@ -163,12 +160,12 @@ static const struct config_hint *choose_hint(struct ctl *c)
 		json_decref(reply);
 	}
 	if (!best)
-		fprintf(stderr, "distcloud: no hint server of %s answers with a catalog; distcloud status says "
-		        "more. Earlier images lie in the folder " CATALOG_IMAGE_FOLDER " of each core server\n",
-		        c->config_path);
+		fail("no hint server of %s answers with a catalog; distcloud status says "
+		     "more. Earlier images lie in the folder " CATALOG_IMAGE_FOLDER " of each core server",
+		     c->config_path);
 	else if (!leads)
-		fprintf(stderr, "distcloud: no leader answers, so this is the catalog of hint server %" PRIu32
-		        ", which may lack the last changes\n", best->id);
+		ctl_warn("no leader answers, so this is the catalog of hint server %" PRIu32
+		         ", which may lack the last changes", best->id);
 	return best;
 }
 
@@ -185,7 +182,7 @@ static json_t *ask_hint(const struct saving *s, const char *verb, json_t *args)
 		return reply;
 	if (ctl_lacks_verb(reply))
 		why = "it runs an older release; distcloud upgrade says what to do next";
-	fprintf(stderr, "distcloud: hint server %" PRIu32 " gives no image: %s\n", h->id, ctl_shown(why));
+	fail("hint server %" PRIu32 " gives no image: %s", h->id, ctl_shown(why));
 	json_decref(reply);
 	return NULL;
 }
@@ -205,8 +202,7 @@ static json_t *order_image(const struct saving *s)
 
 static bool cannot_write(const struct saving *s)
 {
-	fprintf(stderr, "distcloud: cannot write %s: %s\n", ctl_shown(s->path), err_text(-errno));
-	return false;
+	return fail("cannot write %s: %s", ctl_shown(s->path), err_text(-errno));
 }
 
 static bool write_all(const struct saving *s, struct span part)
@@ -265,11 +261,8 @@ static bool save(struct saving *s, const char *aside, struct catalog_image_readi
 	image = s->hint ? order_image(s) : NULL;
 	good = image && fetch(s, image);
 	json_decref(image);
-	if (good && catalog_image_load(r, aside) < 0) {
-		fprintf(stderr, "distcloud: the image from hint server %" PRIu32 " %s; check its disk\n",
-		        s->hint->id, r->why);
-		return false;
-	}
+	if (good && catalog_image_load(r, aside) < 0)
+		return fail("the image from hint server %" PRIu32 " %s; check its disk", s->hint->id, r->why);
 	return good && put_in_place(s, aside);
 }
 
@@ -282,11 +275,9 @@ static enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path)
 	char *aside;
 	bool good;
 
-	if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
-		fprintf(stderr, "distcloud: %s is not a regular file: save to one, and copy that\n",
-		        ctl_shown(path));
-		return CTL_FAILED;
-	}
+	if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode))
+		return fail_with(CTL_FAILED, "%s is not a regular file: save to one, and copy that",
+		                 ctl_shown(path));
 	aside = mem_printf("%s.XXXXXX", path);
 	s.fd = mkostemp(aside, O_CLOEXEC);
 	good = s.fd >= 0 ? save(&s, aside, &r) : cannot_write(&s);

@@ -45,10 +45,9 @@ static const struct status_server *find_core(const struct ctl *c, const struct c
 		server = status_find(status, (server_id_t)id);
 	if (server && server->kind == SERVER_CORE)
 		return server;
-	fprintf(stderr,
-	        "distcloud: %s is no core server's id, and no disk's name on this machine; see distcloud disk "
-	        "list\n",
-	        ctl_shown(which));
+	fail("%s is no core server's id, and no disk's name on this machine; see distcloud disk "
+	     "list",
+	     ctl_shown(which));
 	return NULL;
 }
 
@@ -64,13 +63,12 @@ static bool ask_size(struct ctl *c, const struct status_server *server, bool sta
 	                           .large = json_is_true(json_object_get(reply, "large")),
 	                           .done = json_is_true(json_object_get(reply, "done"))};
 	if (rc == -EREMOTEIO || rc == -EPERM)
-		fprintf(stderr, "distcloud: core server %" PRIu32 " refuses: %s\n", server->id,
-		        rc == -EPERM ? ask_why(c->ask) : ctl_text(reply, "error"));
+		fail("core server %" PRIu32 " refuses: %s", server->id,
+		     rc == -EPERM ? ask_why(c->ask) : ctl_text(reply, "error"));
 	else if (rc < 0)
-		fprintf(stderr,
-		        "distcloud: core server %" PRIu32 " at %s does not answer (%s): start it, and repeat "
-		        "this command\n",
-		        server->id, server->addr, err_text(rc));
+		fail("core server %" PRIu32 " at %s does not answer (%s): start it, and repeat "
+		     "this command",
+		     server->id, server->addr, err_text(rc));
 	json_decref(reply);
 	json_decref(args);
 	return rc == 0;
@@ -173,12 +171,11 @@ static bool grow(struct ctl *c, const struct status_server *server, struct store
 		if (size->done)
 			return true;
 		if (clock_boottime() >= end) {
-			fprintf(stderr,
-			        "distcloud: core server %" PRIu32 " goes on by itself, but %s: see distcloud "
-			        "status, and repeat this command\n",
-			        server->id,
-			        size->large ? "the leader does not have its new size yet"
-			                    : "could not write its index yet");
+			fail("core server %" PRIu32 " goes on by itself, but %s: see distcloud "
+			     "status, and repeat this command",
+			     server->id,
+			     size->large ? "the leader does not have its new size yet"
+			                 : "could not write its index yet");
 			break;
 		}
 		ask_pause(c->ask, PAUSE);
@@ -238,10 +235,9 @@ static enum ctl_exit run(struct ctl *c, const char *which)
 	enum ctl_exit code = CTL_FAILED;
 
 	if (server && status->level < LEVEL_LARGE_STORES)
-		fprintf(stderr,
-		        "distcloud: this needs level %d (distcloud %s), and the cluster is at level %" PRIu64
-		        ": upgrade all servers, and run distcloud upgrade --finish\n",
-		        LEVEL_LARGE_STORES, level_version(LEVEL_LARGE_STORES), status->level);
+		fail("this needs level %d (distcloud %s), and the cluster is at level %" PRIu64
+		     ": upgrade all servers, and run distcloud upgrade --finish",
+		     LEVEL_LARGE_STORES, level_version(LEVEL_LARGE_STORES), status->level);
 	else if (server)
 		code = grow_core(c, status, server);
 	status_free(status);

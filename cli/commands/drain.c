@@ -54,7 +54,7 @@ static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, js
 
 	if (rc < 0) {
 		if (rc == -EREMOTEIO)
-			fprintf(stderr, "distcloud: %s: %s\n", what, ctl_text(reply, "error"));
+			fail("%s: %s", what, ctl_text(reply, "error"));
 		code = CTL_FAILED;
 	} else if (c->json) {
 		code = ctl_print_json(reply);
@@ -80,7 +80,7 @@ static json_t *server(const char *text, const char *kind, char what[64])
 	unsigned long id = strtoul(text, &end, 10);
 
 	if (*end != '\0' || id == 0 || id > UINT32_MAX) {
-		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
+		fail("%s is no server's number; see distcloud server list", text);
 		return NULL;
 	}
 	snprintf(what, 64, "%s%sserver %lu", kind, *kind ? " " : "", id);
@@ -92,10 +92,8 @@ static enum ctl_exit site(struct ctl *c, const char *name, bool away)
 	json_t *args = json_pack("{s:s}", "site", name);
 	char what[64];
 
-	if (!args) {
-		fprintf(stderr, "distcloud: a site's name is text; see distcloud site list\n");
-		return CTL_USAGE;
-	}
+	if (!args)
+		return fail_with(CTL_USAGE, "a site's name is text; see distcloud site list");
 	snprintf(what, sizeof(what), "site %.50s", name);
 	return drain(c, what, args, away);
 }

@@ -31,14 +31,11 @@ static enum ctl_exit ctl_drill(struct ctl *c, const char *first UNUSED)
 
 	if (ctl_program_path(program, sizeof(program), "drill") < 0)
 		return CTL_FAILED;
-	if (!has_program("python3")) {
-		fprintf(stderr, "distcloud: the drills need the package python3: apt install python3\n");
-		return CTL_FAILED;
-	}
+	if (!has_program("python3"))
+		return fail_with(CTL_FAILED, "the drills need the package python3: apt install python3");
 	execv(program, c->arguments);
-	fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
-	        err_text(-errno));
-	return CTL_FAILED;
+	return fail_with(CTL_FAILED, "cannot run %s: %s; it is installed beside distcloud", program,
+	                 err_text(-errno));
 }
 
 const struct command command_drill = {

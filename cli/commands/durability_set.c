@@ -212,8 +212,7 @@ static enum ctl_exit wait_for_logs(struct ctl *c, const char *given, uint64_t in
 
 		code = group ? CTL_FAILED : CTL_OK;
 		if (ctl_is(group, "durability", "local"))
-			fprintf(stderr, "distcloud: %s: somebody has set it to local again\n",
-			        ctl_shown(given));
+			fail("%s: somebody has set it to local again", ctl_shown(given));
 		if (!ctl_is(group, "durability", "default"))
 			break;
 		text = asks >= QUIET_ASKS ? waits_for(group) : NULL;
@@ -264,9 +263,8 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 {
 	if (is_local(c) || strcmp(c->arguments[1], "default") == 0)
 		return set(c, given);
-	fputs("distcloud: the durability is local or default, and follows the path; "
-	      "see distcloud durability set --help\n", stderr);
-	return CTL_USAGE;
+	return fail_with(CTL_USAGE, "the durability is local or default, and follows the path; "
+	                 "see distcloud durability set --help");
 }
 
 static const char help[] =

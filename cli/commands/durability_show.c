@@ -17,8 +17,7 @@ json_t *durability_ask(struct ctl *c, const char *verb, const char *given, json_
 		admin_put_path(args, path);
 	rc = ctl_ask_leader(c, verb, args, &reply);
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", given ? ctl_shown(given) : "durability",
-		        ctl_text(reply, "error"));
+		fail("%s: %s", given ? ctl_shown(given) : "durability", ctl_text(reply, "error"));
 	mem_free(path);
 	if (rc == 0)
 		return reply;

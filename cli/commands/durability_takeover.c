@@ -20,25 +20,24 @@ static const json_t *first_in_state(const json_t *groups, enum intent_state stat
 	return NULL;
 }
 
+#define NOT_TAKEN "%s: nothing is taken over, since "
+
 static void say_why_not(const char *given, const json_t *groups)
 {
 	const json_t *in_use = first_in_state(groups, INTENT_IN_USE);
 	const json_t *left = first_in_state(groups, INTENT_RECOVERABLE);
 
-	fprintf(stderr, "distcloud: %s: nothing is taken over, since ", ctl_shown(given));
 	if (in_use)
-		fprintf(stderr,
-		        "access server %" PRIu64 ", which writes %s, still has its session. If it has just "
-		        "died, repeat the command in some seconds\n",
-		        ctl_number(in_use, "writer"), ctl_text(in_use, "path"));
+		fail(NOT_TAKEN "access server %" PRIu64 ", which writes %s, still has its session. If it has "
+		     "just died, repeat the command in some seconds",
+		     ctl_shown(given), ctl_number(in_use, "writer"), ctl_text(in_use, "path"));
 	else if (left)
-		fprintf(stderr, "the home of %s answers: opening it recovers it without a loss\n",
-		        ctl_text(left, "path"));
-	else if (json_array_size(groups) > 0)
-		fputs("no file of it waits for its home. If one cannot be used, see distcloud why PATH\n",
-		      stderr);
+		fail(NOT_TAKEN "the home of %s answers: opening it recovers it without a loss",
+		     ctl_shown(given), ctl_text(left, "path"));
 	else
-		fputs("it has no local durability. If a file cannot be used, see distcloud why PATH\n", stderr);
+		fail(NOT_TAKEN "%s cannot be used, see distcloud why PATH", ctl_shown(given),
+		     json_array_size(groups) > 0 ? "no file of it waits for its home. If one"
+		                                 : "it has no local durability. If a file");
 }
 
 static void say_cost(FILE *out, const json_t *group)
@@ -96,9 +95,9 @@ static uint64_t take_over(struct ctl *c, const json_t *group)
 	}
 	files = rc == 0 ? ctl_number(reply, "files") : 0;
 	if (files == 0 && (rc == 0 || rc == -EREMOTEIO))
-		fprintf(stderr, "distcloud: %s is not taken over: %s\n", ctl_text(group, "path"),
-		        rc ? ctl_text(reply, "error")
-		           : "its writer's session has not ended yet; repeat the command");
+		fail("%s is not taken over: %s", ctl_text(group, "path"),
+		     rc ? ctl_text(reply, "error")
+		        : "its writer's session has not ended yet; repeat the command");
 	json_decref(reply);
 	json_decref(args);
 	return files;

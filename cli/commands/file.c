@@ -165,10 +165,10 @@ static enum ctl_exit show(struct ctl *c, const char *given, const char *path)
 
 	json_decref(args);
 	if (rc == -EREMOTEIO && strcmp(given, path) != 0)
-		fprintf(stderr, "distcloud: %s (%s in the datastore): %s\n", ctl_shown(given), ctl_shown(path),
-		        ctl_text(file, "error"));
+		fail("%s (%s in the datastore): %s", ctl_shown(given), ctl_shown(path),
+		     ctl_text(file, "error"));
 	else if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
+		fail("%s: %s", ctl_shown(given), ctl_text(file, "error"));
 	else if (rc == 0)
 		code = ask_servers(c, file);
 	if (code == CTL_OK && c->json)

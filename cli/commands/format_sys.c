@@ -16,16 +16,14 @@ static bool is_new(const char *file, const char *name)
 	static struct config c;
 	char why[512], identity[CONFIG_PATH_MAX + 16];
 
-	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0) {
-		fprintf(stderr, "distcloud: %s\n", why);
-		return false;
-	}
+	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0)
+		return fail("%s", why);
 	snprintf(identity, sizeof(identity), "%s/identity", c.directory);
 	if (access(identity, F_OK) < 0 && !files_have_data_identity(&c) && !files_move_is_unfinished(&c))
 		return true;
-	fprintf(stderr, "distcloud: %s has its directory already, %s: name the server that is new, such as "
-	        "distcloud format core2\n", name, access(identity, F_OK) == 0 ? c.directory : c.data_directory);
-	return false;
+	return fail("%s has its directory already, %s: name the server that is new, such as "
+	            "distcloud format core2", name,
+	            access(identity, F_OK) == 0 ? c.directory : c.data_directory);
 }
 
 /* --- what a formatted server still lacks --- */
@@ -137,12 +135,11 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 	struct cluster_status *status = ctl_get_status(c);
 	bool good;
 
-	if (!status) {
-		(void)setup_fail("%s is not formatted, since it would become a cluster of its own: start the "
+	if (!status)
+		return fail_with(CTL_FAILED,
+		                 "%s is not formatted, since it would become a cluster of its own: start the "
 		                 "other voters. If half of all voters or more are lost, see how-to/restore.md "
 		                 "in the manual", name);
-		return CTL_FAILED;
-	}
 	config_find_file(c->config_path, name, file);
 	snprintf(why, sizeof(why), "it cannot be read");
 	text = files_read(file);
@@ -164,8 +161,8 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 		good = false;
 	}
 	good = good ? files_replace(file, text)
-	            : setup_fail("%s is not formatted, since the other voters cannot be added to %s: %s",
-	                         name, file, why);
+	            : fail("%s is not formatted, since the other voters cannot be added to %s: %s", name, file,
+	                   why);
 	if (good)
 		printf("%s now names the cluster's other voters\n", file);
 	mem_free(text);
@@ -214,7 +211,7 @@ static enum ctl_exit format_machine(const char *path, const struct config *machi
 		}
 	}
 	if (n == 0)
-		fprintf(stderr, "distcloud: %s: [machine] has no core or hint server\n", path);
+		fail("%s: [machine] has no core or hint server", path);
 	return n ? CTL_OK : CTL_FAILED;
 }
 
@@ -247,17 +244,13 @@ static enum ctl_exit ctl_format(struct ctl *c, const char *server)
 		say_formatted(file, server);
 		return CTL_OK;
 	}
-	if (server && !strchr(server, '/') && access(server, F_OK) < 0) {
-		fprintf(stderr, "distcloud: %s is neither a server, such as core2, nor a configuration file\n",
-		        server);
-		return CTL_FAILED;
-	}
+	if (server && !strchr(server, '/') && access(server, F_OK) < 0)
+		return fail_with(CTL_FAILED, "%s is neither a server, such as core2, nor a configuration file",
+		                 server);
 	if (server)
 		path = server;
-	if (config_load(&machine, path, why, sizeof(why)) < 0) {
-		fprintf(stderr, "distcloud: %s\n", why);
-		return CTL_FAILED;
-	}
+	if (config_load(&machine, path, why, sizeof(why)) < 0)
+		return fail_with(CTL_FAILED, "%s", why);
 	if (machine.kind != 0 || machine.servers > 0) {
 		const enum ctl_exit code = machine.kind != 0 ? ctl_format_server(path, NULL, false)
 		                                             : format_machine(path, &machine);
@@ -268,11 +261,10 @@ static enum ctl_exit ctl_format(struct ctl *c, const char *server)
 			ctl_warn_of_two_sites();
 		return code;
 	}
-	fprintf(stderr,
-	        "distcloud: %s: has no [machine] section, and no [server] section: say in [machine] which "
-	        "servers run here, or name the file of the server whose directory is to be made\n",
-	        path);
-	return CTL_FAILED;
+	return fail_with(CTL_FAILED,
+	                 "%s: has no [machine] section, and no [server] section: say in [machine] which "
+	                 "servers run here, or name the file of the server whose directory is to be made",
+	                 path);
 }
 
 static const char format_help[] =

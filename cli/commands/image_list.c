@@ -37,8 +37,7 @@ static json_t *ask_all(struct ctl *c, const char *given, uint64_t *too_long)
 
 		rc = ctl_ask_leader(c, "image-list", args, &page);
 		if (rc == -EREMOTEIO)
-			fprintf(stderr, "distcloud: %s: %s\n", given ? ctl_shown(given) : "image list",
-			        ctl_text(page, "error"));
+			fail("%s: %s", given ? ctl_shown(given) : "image list", ctl_text(page, "error"));
 		json_array_extend(rows, json_object_get(page, "images"));
 		*too_long += ctl_number(page, "too_long");
 		more = json_object_set(args, "after", json_object_get(page, "next")) == 0;
@@ -124,11 +123,11 @@ static bool choose(struct ctl *c, json_t *rows)
 	choice.site_known = !choice.site || has_site(status, choice.site);
 	keep_chosen(&choice, rows);
 	if (!choice.machine_known)
-		fprintf(stderr, "distcloud: no machine is called %s, or has that address%s\n",
-		        ctl_shown(choice.machine), ctl_member_of(c) ? "" : "; see distcloud machine list");
+		fail("no machine is called %s, or has that address%s", ctl_shown(choice.machine),
+		     ctl_member_of(c) ? "" : "; see distcloud machine list");
 	else if (!choice.site_known)
-		fprintf(stderr, "distcloud: no site is called %s%s\n", ctl_shown(choice.site),
-		        ctl_member_of(c) ? "" : "; see distcloud site list");
+		fail("no site is called %s%s", ctl_shown(choice.site),
+		     ctl_member_of(c) ? "" : "; see distcloud site list");
 	mem_free(choice.called.at);
 	machines_free(&machines);
 	json_decref(certs);
@@ -309,10 +308,9 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 	else
 		print_list(list);
 	if (too_long)
-		fprintf(stderr,
-		        "distcloud: warning: paths of over 4095 bytes are left out, with all below them: "
-		        "%" PRIu64 "\n",
-		        too_long);
+		ctl_warn("warning: paths of over 4095 bytes are left out, with all below them: "
+		         "%" PRIu64,
+		         too_long);
 	json_decref(list);
 	json_decref(rows);
 	return code;

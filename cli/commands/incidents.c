@@ -129,13 +129,11 @@ static enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
 	json_t *all, *one;
 	size_t i;
 
-	if (since && !ctl_parse_since(since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms)) {
-		fprintf(stderr,
-		        "distcloud: --since %s: use an age such as 30m, 12h, 7d or 1w, today, yesterday, or a "
-		        "time such as 22:00, 2030-01-31, \"2030-01-31 22:00\" or 2030-01-31T13:00Z\n",
-		        ctl_shown(since));
-		return CTL_USAGE;
-	}
+	if (since && !ctl_parse_since(since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms))
+		return fail_with(CTL_USAGE,
+		                 "--since %s: use an age such as 30m, 12h, 7d or 1w, today, yesterday, or a "
+		                 "time such as 22:00, 2030-01-31, \"2030-01-31 22:00\" or 2030-01-31T13:00Z",
+		                 ctl_shown(since));
 	if (!(all = fetch(c, since_ms)))
 		return CTL_FAILED;
 	if (c->json)

@@ -87,11 +87,11 @@ static bool suits_its_mode(const char *given, const struct nbd_image *image)
 	if (nbd_export_of(image->export).read_only)
 		return true;
 	if (image->ino ? is_snapshot(given) : lies_in_snapshots(path))
-		return setup_fail("%s is a snapshot, which cannot be written; add --read-only, or use "
-		                  "distcloud clone", ctl_shown(given));
+		return fail("%s is a snapshot, which cannot be written; add --read-only, or use "
+		            "distcloud clone", ctl_shown(given));
 	if (dot && strcmp(dot, ".rollback") == 0)
-		return setup_fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename "
-		                  "the file if it only has such a name", ctl_shown(given));
+		return fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename "
+		            "the file if it only has such a name", ctl_shown(given));
 	return true;
 }
 
@@ -109,8 +109,7 @@ static enum ctl_exit with_socket(struct ctl *c, const char *given,
 		return CTL_FAILED;
 	socket = suits_its_mode(given, &image) ? nbd_image_ask(c, &image, NBD_OPT_SOCKET, "") : NULL;
 	if (socket && !format && dot && strcmp(dot, ".qcow2") == 0)
-		fprintf(stderr, "distcloud: %s is exported as a raw disk; if it is qcow2, add --format qcow2\n",
-		        ctl_shown(given));
+		ctl_warn("%s is exported as a raw disk; if it is qcow2, add --format qcow2", ctl_shown(given));
 	if (socket)
 		code = print(c, &image, socket);
 	mem_free(socket);
@@ -135,13 +134,12 @@ static enum ctl_exit print_uri(const struct ctl *c, const struct nbd_image *imag
 	const struct nbd_export e = nbd_export_of(image->export);
 
 	if (!c->json)
-		fprintf(stderr,
-		        "distcloud: a client with only this URI does not reconnect, and fails when the access "
-		        "server is replaced; give QEMU file.reconnect-delay=%d, or use distcloud nbd xml\n",
-		        RECONNECT_SECONDS);
+		ctl_warn("a client with only this URI does not reconnect, and fails when the access "
+		         "server is replaced; give QEMU file.reconnect-delay=%d, or use distcloud nbd xml",
+		         RECONNECT_SECONDS);
 	if (!c->json && e.qcow2 && !e.read_only)
-		fputs("distcloud: run qemu-img resize and check on the mount, not on this URI: they take its "
-		      "size for the file's, so they are slow, and preallocation damages the image\n", stderr);
+		ctl_warn("run qemu-img resize and check on the mount, not on this URI: they take its "
+		         "size for the file's, so they are slow, and preallocation damages the image");
 	return print_value(c, describe(image, socket), "uri");
 }
 
@@ -180,15 +178,12 @@ static void warn_of_libvirt(void)
 	char hook[PATH_MAX];
 
 	if (version && version < LIBVIRT_RECONNECTS)
-		fprintf(stderr,
-		        "distcloud: libvirt %u.%u ignores the reconnect delay, so the guest gets I/O errors "
-		        "when the access server is replaced; use libvirt 9.2 or later, or the mount\n",
-		        version / 1000, version % 1000);
+		ctl_warn("libvirt %u.%u ignores the reconnect delay, so the guest gets I/O errors "
+		         "when the access server is replaced; use libvirt 9.2 or later, or the mount",
+		         version / 1000, version % 1000);
 	if (!hook_is_installed() && ctl_beside_program(hook, sizeof(hook), "distcloud-libvirt-hook") == 0)
-		fprintf(stderr,
-		        "distcloud: without its hook the guest neither migrates nor starts after a reboot; "
-		        "copy %s to " HOOKS "/distcloud, and restart libvirt\n",
-		        ctl_shown(hook));
+		ctl_warn("without its hook the guest neither migrates nor starts after a reboot; "
+		         "copy %s to " HOOKS "/distcloud, and restart libvirt", ctl_shown(hook));
 }
 
 static enum ctl_exit print_xml(const struct ctl *c, const struct nbd_image *image, const char *socket)
@@ -215,8 +210,8 @@ static enum ctl_exit print_xml(const struct ctl *c, const struct nbd_image *imag
 		warn_of_libvirt();
 		code = print_value(c, o, "xml");
 	} else {
-		(void)setup_fail("%s has a control character or is not UTF-8, which XML cannot hold: rename it",
-		                 ctl_shown(name ? socket : nbd_export_of(image->export).path));
+		fail("%s has a control character or is not UTF-8, which XML cannot hold: rename it",
+		     ctl_shown(name ? socket : nbd_export_of(image->export).path));
 	}
 	mem_free(name);
 	mem_free(path);

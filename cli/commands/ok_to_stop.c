@@ -72,8 +72,7 @@ static enum ctl_exit take_id(struct question *q, server_id_t id)
 	add_servers(q, &found);
 	add_words(q, "", words);
 	if (!known)
-		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
-		        id);
+		fail("no server %" PRIu32 " in this cluster; see distcloud server list", id);
 	mem_free(words);
 	mem_free(found.at);
 	return known ? CTL_OK : CTL_FAILED;
@@ -94,16 +93,14 @@ static enum ctl_exit take_name(struct question *q, const char *text, unsigned ki
 	add_words(q, in_machine ? "machine " : "site ", name);
 	name = ctl_shown(text);
 	if (!in_machine && !in_site) {
-		fprintf(stderr, "distcloud: %s is no %s of this cluster; see distcloud server list\n", name,
-		        kinds == SITES      ? "site with servers"
-		        : kinds == MACHINES ? "machine"
-		                            : "server's number, machine or site");
+		fail("%s is no %s of this cluster; see distcloud server list", name,
+		     kinds == SITES      ? "site with servers"
+		     : kinds == MACHINES ? "machine"
+		                         : "server's number, machine or site");
 		code = kinds & SERVERS ? CTL_USAGE : CTL_FAILED;
 	} else if (in_machine && in_site && in_machine != in_site) {
-		fprintf(stderr,
-		        "distcloud: %s is a machine, and a site with other servers: say distcloud machine "
-		        "ok-to-stop %s, or distcloud site ok-to-stop %s\n",
-		        name, name, name);
+		fail("%s is a machine, and a site with other servers: say distcloud machine "
+		     "ok-to-stop %s, or distcloud site ok-to-stop %s", name, name, name);
 		code = CTL_USAGE;
 	}
 	mem_free(machine.at);

@@ -127,11 +127,9 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	const struct shown policy = {verb, "policy", NULL, print_policy};
 	enum ctl_exit code;
 
-	if (!args) {
-		fputs("distcloud: --alone, --prefer and --compression take text; "
-		      "see distcloud policy set --help\n", stderr);
-		return CTL_USAGE;
-	}
+	if (!args)
+		return fail_with(CTL_USAGE, "--alone, --prefer and --compression take text; "
+		                 "see distcloud policy set --help");
 	add_times(c, args);
 	code = ctl_has(c, &option_trash) ? trash_confirm_time(c, ctl_number(args, "trash_s")) : CTL_OK;
 	if (code == CTL_OK)
@@ -145,10 +143,9 @@ static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression) ||
 	    sets_a_time(c))
 		return ctl_policy_show(c, none);
-	fputs("distcloud: policy set needs --alone, --prefer, --compression, --scrub-every, --rebuild-after "
-	      "or --trash; see distcloud policy set --help\n",
-	      stderr);
-	return CTL_USAGE;
+	return fail_with(CTL_USAGE,
+	                 "policy set needs --alone, --prefer, --compression, --scrub-every, --rebuild-after "
+	                 "or --trash; see distcloud policy set --help");
 }
 
 const struct command command_policy_show = {

@@ -88,9 +88,8 @@ static bool add_settings(const struct ctl *c, json_t *args)
 
 		if (json_object_set_new(args, rows[i].key, value) == 0)
 			continue;
-		fprintf(stderr, "distcloud: --%s %s: use %s, or %s\n", rows[i].option->name,
-		        ctl_shown(text), rows[i].example, rows[i].nothing);
-		return false;
+		return fail("--%s %s: use %s, or %s", rows[i].option->name, ctl_shown(text), rows[i].example,
+		            rows[i].nothing);
 	}
 	return true;
 }
@@ -108,7 +107,7 @@ static int ask_about(struct ctl *c, const char *verb, const char *name, json_t *
 	rc = ctl_ask_leader(c, verb, args, reply);
 	json_decref(args);
 	if (rc == -EREMOTEIO && !quiet)
-		fprintf(stderr, "distcloud: project %s: %s\n", ctl_shown(name), ctl_text(*reply, "error"));
+		fail("project %s: %s", ctl_shown(name), ctl_text(*reply, "error"));
 	return rc;
 }
 
@@ -176,10 +175,8 @@ static enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
 {
 	enum ctl_exit code;
 
-	if (!c->options[0].name) {
-		fputs("distcloud: project set needs a setting; see distcloud project set --help\n", stderr);
-		return CTL_USAGE;
-	}
+	if (!c->options[0].name)
+		return fail_with(CTL_USAGE, "project set needs a setting; see distcloud project set --help");
 	code = order(c, PROJECT_SET, name);
 	if (code == CTL_OK && ctl_has(c, &option_sites))
 		wait_for_members(c, name);
@@ -207,13 +204,10 @@ static enum ctl_exit wait_until_gone(struct ctl *c, const char *name)
 		if (files < least)
 			until = clock_boottime() + c->timeout;
 		least = MIN(least, files);
-		if (clock_boottime() > until) {
-			fprintf(stderr,
-			        "distcloud: project %s still has %" PRIu64 " files, and the cluster goes on "
-			        "deleting them; see distcloud project show\n",
-			        ctl_shown(name), files);
-			return CTL_DEGRADED;
-		}
+		if (clock_boottime() > until)
+			return fail_with(CTL_DEGRADED,
+			                 "project %s still has %" PRIu64 " files, and the cluster goes on "
+			                 "deleting them; see distcloud project show", ctl_shown(name), files);
 		ask_pause(c->ask, ASK_EVERY);
 	}
 }

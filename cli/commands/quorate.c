@@ -42,8 +42,7 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 		       : json_is_true(json_object_get(session, "valid"))  ? SIDE_SERVES
 		                                                          : SIDE_FENCED;
 	} else if (timeout > 0 && ask_blames_cert(ask_reason(c->ask))) {
-		fprintf(stderr, "distcloud: server %" PRIu32 " cannot be asked: %s\n", server->id,
-		        ask_why(c->ask));
+		fail("server %" PRIu32 " cannot be asked: %s", server->id, ask_why(c->ask));
 		side = SIDE_REFUSED;
 	}
 	json_decref(stats);
@@ -80,12 +79,10 @@ static enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 	enum ctl_exit code = CTL_OK;
 	json_t *o;
 
-	if (side == SIDE_UNASKED) {
-		fprintf(stderr,
-		        "distcloud: %s names no core or access server of this machine: it has no side\n",
-		        c->config_path);
-		return CTL_FAILED;
-	}
+	if (side == SIDE_UNASKED)
+		return fail_with(CTL_FAILED,
+		                 "%s names no core or access server of this machine: it has no side",
+		                 c->config_path);
 	if (side == SIDE_REFUSED)
 		return CTL_FAILED;
 	o = json_pack("{s:b, s:s}", "quorate", side == SIDE_SERVES, "why", words[side]);

@@ -104,7 +104,7 @@ static enum ctl_exit rebalance(struct ctl *c, bool start)
 
 	if (rc < 0) {
 		if (rc == -EREMOTEIO)
-			fprintf(stderr, "distcloud: rebalancing: %s\n", ctl_text(reply, "error"));
+			fail("rebalancing: %s", ctl_text(reply, "error"));
 		code = CTL_FAILED;
 	} else if (c->json) {
 		code = ctl_print_json(reply);

@@ -35,10 +35,8 @@ static enum ctl_exit ctl_rebuild_pause(struct ctl *c, const char *text)
 {
 	nsec_t time = PAUSE_USUAL;
 
-	if (text && (!time_parse(text, &time) || time < NSEC_SEC || time > REBUILD_PAUSE_MAX_S * NSEC_SEC)) {
-		fputs("distcloud: rebuild pause takes a time from 1s to 30d, " TIME_EXAMPLES "\n", stderr);
-		return CTL_USAGE;
-	}
+	if (text && (!time_parse(text, &time) || time < NSEC_SEC || time > REBUILD_PAUSE_MAX_S * NSEC_SEC))
+		return fail_with(CTL_USAGE, "rebuild pause takes a time from 1s to 30d, " TIME_EXAMPLES);
 	return pause_for(c, time);
 }
 

@@ -220,7 +220,7 @@ static enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 	json_object_set_new(args, "accept_loss", json_boolean(accept));
 	rc = ctl_ask_leader(c, "recover", args, &file);
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
+		fail("%s: %s", ctl_shown(given), ctl_text(file, "error"));
 	if (rc == 0 && accept)
 		add_damaged_dependents(c, args, file);
 	if (rc == 0)

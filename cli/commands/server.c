@@ -19,8 +19,7 @@ static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 	if (s)
 		*relay = s->kind == SERVER_ACCESS && server_runs(s);
 	if (status && !addr)
-		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
-		        id);
+		fail("no server %" PRIu32 " in this cluster; see distcloud server list", id);
 	status_free(status);
 	return addr;
 }
@@ -112,19 +111,16 @@ static enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 	json_t *stats = NULL;
 	int rc;
 
-	if (*end != '\0' || id == 0 || id > UINT32_MAX) {
-		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
-		return CTL_USAGE;
-	}
+	if (*end != '\0' || id == 0 || id > UINT32_MAX)
+		return fail_with(CTL_USAGE, "%s is no server's number; see distcloud server list", text);
 	rc = ask_server(c, (server_id_t)id, &addr, &stats);
 	ctl_escape_answer(c, stats);
 	if (!addr)
 		return CTL_FAILED;
 	if (rc == -EPERM)
-		fprintf(stderr, "distcloud: server %lu at %s refuses: %s\n", id, addr, ask_why(c->ask));
+		fail("server %lu at %s refuses: %s", id, addr, ask_why(c->ask));
 	else if (rc < 0)
-		fprintf(stderr, "distcloud: server %lu at %s does not answer (%s); does it run?\n", id, addr,
-		        err_text(rc));
+		fail("server %lu at %s does not answer (%s); does it run?", id, addr, err_text(rc));
 	else if (c->json)
 		ctl_print_json(stats);
 	else

@@ -11,7 +11,7 @@ enum ctl_exit ctl_show(struct ctl *c, const struct shown *s, json_t *args)
 	enum ctl_exit code = rc == 0 ? CTL_OK : CTL_FAILED;
 
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", s->what, ctl_text(reply, "error"));
+		fail("%s: %s", s->what, ctl_text(reply, "error"));
 	else if (rc == 0 && c->json)
 		code = ctl_print_json(part);
 	else if (rc == 0)

@@ -35,15 +35,13 @@ static enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 	int rc;
 
 	name = text_escape(shown, sizeof(shown), name);
-	if (!args) {
-		fprintf(stderr, "distcloud: there is no [site %s] in %s: describe it there first, with its "
-		        "prefixes and an id that no site ever had\n", name, c->config_path);
-		return CTL_USAGE;
-	}
+	if (!args)
+		return fail_with(CTL_USAGE, "there is no [site %s] in %s: describe it there first, with its "
+		                 "prefixes and an id that no site ever had", name, c->config_path);
 	rc = ctl_ask_leader(c, "site-add", args, &reply);
 	if (rc < 0) {
 		if (rc == -EREMOTEIO)
-			fprintf(stderr, "distcloud: site %s: %s\n", name, ctl_text(reply, "error"));
+			fail("site %s: %s", name, ctl_text(reply, "error"));
 		code = CTL_FAILED;
 	} else if (c->json) {
 		code = ctl_print_json(reply);
@@ -98,8 +96,7 @@ static enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused)
 
 	(void)unused;
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: the leader does not tell, as releases before 0.2.0 do not: %s\n",
-		        ctl_text(reply, "error"));
+		fail("the leader does not tell, as releases before 0.2.0 do not: %s", ctl_text(reply, "error"));
 	if (rc < 0)
 		code = CTL_FAILED;
 	else if (c->json)

@@ -175,20 +175,25 @@ static enum ctl_exit show(const struct ctl *c, const struct cluster_status *stat
 
 /* --- finishing --- */
 
-#define CANNOT "distcloud: the upgrade cannot be finished: "
+#define CANNOT "the upgrade cannot be finished: "
 
 /* True, with a message, if a server is known to run the old release. */
 static bool say_old(const struct cluster_status *status, unsigned newest)
 {
-	unsigned n = 0;
+	char *ids = NULL;
 
 	FOR_EACH_IN(s, &status->servers)
-		if (is_old(s, newest))
-			fprintf(stderr, "%s %" PRIu32,
-			        n++ ? "," : CANNOT "the old release still runs on server", s->id);
-	if (n > 0)
-		fputs("; distcloud upgrade says what to do next\n", stderr);
-	return n > 0;
+		if (is_old(s, newest)) {
+			char *more = mem_printf("%s%s%" PRIu32, ids ? ids : "", ids ? ", " : "", s->id);
+
+			mem_free(ids);
+			ids = more;
+		}
+	if (!ids)
+		return false;
+	fail(CANNOT "the old release still runs on server %s; distcloud upgrade says what to do next", ids);
+	mem_free(ids);
+	return true;
 }
 
 /* A new leader has to hear every server first. */
@@ -231,7 +236,7 @@ static enum ctl_exit finish(struct ctl *c, const struct cluster_status *status, 
 		return CTL_FAILED;
 	rc = order_level(c, &reply);
 	if (rc == -EREMOTEIO) {
-		fprintf(stderr, CANNOT "%s\n", ctl_text(reply, "error"));
+		fail(CANNOT "%s", ctl_text(reply, "error"));
 	} else if (rc == 0 && c->json) {
 		code = ctl_print_json(reply);
 	} else if (rc == 0) {

@@ -49,12 +49,12 @@ static bool advances(const struct ctl *c, struct waiting *w, const char *text)
 static enum ctl_exit give_up(const struct waiting *w, bool under_way)
 {
 	if (under_way)
-		fprintf(stderr, "distcloud: vote: not finished: %s. The cluster goes on with this change by "
-		        "itself; distcloud status shows it. To call it off, remove the new server, or add the "
-		        "one that was to go\n", w->text);
+		fail("vote: not finished: %s. The cluster goes on with this change by "
+		     "itself; distcloud status shows it. To call it off, remove the new server, or add the "
+		     "one that was to go", w->text);
 	else
-		fprintf(stderr, "distcloud: vote: the leader cannot commit the order; see distcloud status, "
-		        "and repeat the command\n");
+		fail("vote: the leader cannot commit the order; see distcloud status, "
+		     "and repeat the command");
 	return under_way ? CTL_DEGRADED : CTL_FAILED;
 }
 
@@ -87,7 +87,7 @@ enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish,
 		ask_pause(c->ask, ASK_EVERY);
 	}
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: vote: %s\n", ctl_text(reply, "error"));
+		fail("vote: %s", ctl_text(reply, "error"));
 	json_decref(reply);
 	json_decref(args);
 	return code;
@@ -126,10 +126,8 @@ static bool take_wish(const struct ctl *c, const char *text, enum hint_goal goal
 	char *end;
 	const unsigned long id = strtoul(text, &end, 10);
 
-	if (*end != '\0' || id == 0 || id >= SERVER_LEADER) {
-		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
-		return false;
-	}
+	if (*end != '\0' || id == 0 || id >= SERVER_LEADER)
+		return fail("%s is no server's number; see distcloud server list", text);
 	*out = (struct vote_wish_text){(server_id_t)id, goal, NULL};
 	for (unsigned i = 0; i < c->config->hints; i++)
 		if (c->config->hint[i].id == id && config_is_address(c->config->hint[i].addr))
@@ -145,10 +143,8 @@ static enum ctl_exit vote(struct ctl *c, enum hint_goal first_goal, enum hint_go
 	unsigned n = 0;
 
 	for (; c->arguments[n]; n++) {
-		if (n == ARRAY_LEN(wish)) {
-			fprintf(stderr, "distcloud: a cluster has %d hint servers at most\n", CONFIG_HINTS_MAX);
-			return CTL_USAGE;
-		}
+		if (n == ARRAY_LEN(wish))
+			return fail_with(CTL_USAGE, "a cluster has %d hint servers at most", CONFIG_HINTS_MAX);
 		if (!take_wish(c, c->arguments[n], n ? other_goals : first_goal, &wish[n]))
 			return CTL_USAGE;
 	}

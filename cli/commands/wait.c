@@ -127,7 +127,7 @@ static bool load_access(const struct ctl *c, struct config *out)
 	}
 	config_find_file(c->config_path, name, file);
 	return config_load_server(out, file, named ? name : NULL, SERVER_ACCESS, why, sizeof(why)) == 0 ||
-	       setup_fail("found no access server of this machine to wait for: %s", why);
+	       fail("found no access server of this machine to wait for: %s", why);
 }
 
 static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
@@ -142,12 +142,12 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 	if (!load_access(c, &server))
 		return CTL_FAILED;
 	if (access(server.directory, R_OK | X_OK) < 0 && errno == EACCES &&
-	    !setup_fail("%s: %s; run this as root", ctl_shown(server.directory), err_text(-EACCES)))
+	    !fail("%s: %s; run this as root", ctl_shown(server.directory), err_text(-EACCES)))
 		return CTL_FAILED;
 	c->timeout = MIN(limit, LEADER_WITHIN);
 	while (!(ready = answers(c, &server, lack)) && clock_boottime() < end) {
 		if (strcmp(lack, told) != 0)
-			fprintf(stderr, "distcloud: waiting: %s\n", lack);
+			ctl_warn("waiting: %s", lack);
 		memcpy(told, lack, sizeof(told));
 		ask_pause(c->ask, LOOK_EVERY);
 	}

@@ -548,7 +548,7 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 	enum ctl_exit code = CTL_FAILED;
 
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(why, "error"));
+		fail("%s: %s", ctl_shown(given), ctl_text(why, "error"));
 	if (rc == 0) {
 		struct cluster_status *status = status_or_empty(c);
 

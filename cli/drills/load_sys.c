@@ -72,10 +72,10 @@ static bool operate(struct load *l, int fd, enum operation what, uint64_t page)
 	else
 		good = fsetxattr(fd, "user.distcloud.drill", &page, sizeof(page), 0) == 0;
 	if (!good)
-		return say_why(l->why, "%s has failed: %s", operation_name[what], err_text(-errno));
+		return fail_into(l->why, "%s has failed: %s", operation_name[what], err_text(-errno));
 	return what != READ || memcmp(wanted, found, PAGE_BYTES) == 0 ||
-	       say_why(l->why, "the page at byte %jd of /" LOAD_FILE " is not what was written and confirmed",
-	               (intmax_t)place_of(page));
+	       fail_into(l->why, "the page at byte %jd of /" LOAD_FILE " is not what was written and confirmed",
+	                 (intmax_t)place_of(page));
 }
 
 static bool timed(struct load *l, int fd, enum operation what, uint64_t page)
@@ -120,13 +120,13 @@ static int make_file(struct load *l, int dir, const char *mount)
 	int fd;
 
 	if (dir < 0 || fstatfs(dir, &fs) < 0 || fs.f_type != FUSE_SUPER_MAGIC) {
-		say_why(l->why, "the datastore is not mounted on %s", mount);
+		fail_into(l->why, "the datastore is not mounted on %s", mount);
 		return -1;
 	}
 	(void)discard_at(dir, LOAD_FILE, 0);
 	fd = openat(dir, LOAD_FILE, O_RDWR | O_CREAT | O_EXCL | O_DIRECT, 0600);
 	if (fd < 0 || ftruncate(fd, (off_t)BLOCKS * BLOCK_STRIDE) < 0 || fstat(fd, &st) < 0) {
-		say_why(l->why, "%s/" LOAD_FILE " cannot be made: %s", mount, err_text(-errno));
+		fail_into(l->why, "%s/" LOAD_FILE " cannot be made: %s", mount, err_text(-errno));
 		return -1;
 	}
 	l->ino = st.st_ino;
@@ -169,7 +169,7 @@ struct load *load_start(const char *mount, uint64_t seed)
 		be_child(l, mount, parent);
 	l->pid = MAX(pid, 0);
 	if (pid < 0) {
-		say_why(l->why, "its load cannot be started: %s", err_text(-errno));
+		fail_into(l->why, "its load cannot be started: %s", err_text(-errno));
 		l->state = LOAD_FAILED;
 	}
 	return l;
@@ -198,7 +198,7 @@ void load_get(struct load *l, struct load_figures *out)
 	const bool lasts = l->from && began && now - began > l->longest;
 
 	if (has_ended(l) && l->state != LOAD_FAILED) {
-		say_why(l->why, "the process of its load was killed");
+		fail_into(l->why, "the process of its load was killed");
 		l->state = LOAD_FAILED;
 	}
 	*out = (struct load_figures){.state = (enum load_state)l->state, .ino = l->ino, .pages = l->pages,

@@ -12,18 +12,6 @@
 
 static volatile sig_atomic_t interrupted;
 
-bool say_why(char why[WHY_BYTES], const char *fmt, ...)
-{
-	char text[2 * WHY_BYTES];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	text_escape(why, WHY_BYTES, text);
-	return false;
-}
-
 uint64_t drill_new_id(void)
 {
 	uint64_t id;
@@ -93,7 +81,7 @@ json_t *drill_step(struct ctl *c, const char *step, uint64_t id, json_t *args, c
 	json_decref(args);
 	if (rc == 0 && !again)
 		return reply;
-	say_why(why, "%s", rc == -EREMOTEIO ? ctl_text(reply, "error") : "the leader does not answer");
+	fail_into(why, "%s", rc == -EREMOTEIO ? ctl_text(reply, "error") : "the leader does not answer");
 	json_decref(reply);
 	return NULL;
 }
@@ -124,14 +112,14 @@ static bool finds_trouble(const struct cluster_status *status, const json_t *run
 	size_t i;
 
 	if (!status)
-		return !say_why(why, "no leader has answered for %d s", (int)(LEADER_WITHIN / NSEC_SEC));
+		return !fail_into(why, "no leader has answered for %d s", (int)(LEADER_WITHIN / NSEC_SEC));
 	FOR_EACH_IN(p, &status->problems)
 		if (!p->drill)
-			return !say_why(why, "a real fault has appeared: %s", p->text);
+			return !fail_into(why, "a real fault has appeared: %s", p->text);
 	json_array_foreach(json_object_get(running, "targets"), i, o)
 		if (drill_phase_of(running) != DRILL_PHASE_RECOVERY &&
 		    is_in_a_home(status, (uint64_t)json_integer_value(o)))
-			return !say_why(why, "its site has become a home of local durability");
+			return !fail_into(why, "its site has become a home of local durability");
 	return false;
 }
 
@@ -149,12 +137,12 @@ struct cluster_status *watch_look(struct ctl *c, struct watch *w, nsec_t lasting
 	if (why[0])
 		return status;
 	if (*ctl_text(running, "why"))
-		say_why(why, "%s", ctl_text(running, "why"));
+		fail_into(why, "%s", ctl_text(running, "why"));
 	else if (status && !running)
-		say_why(why, "the command that runs it has been silent for too long");
+		fail_into(why, "the command that runs it has been silent for too long");
 	else if (w->since && clock_boottime() - w->since >= (status ? lasting : MAX(lasting, LEADER_WITHIN)))
-		say_why(why, "%s", trouble);
+		fail_into(why, "%s", trouble);
 	else if (interrupted)
-		say_why(why, "it was interrupted");
+		fail_into(why, "it was interrupted");
 	return status;
 }

@@ -30,13 +30,13 @@ static enum ctl_exit ctl_drill_stop(struct ctl *c, const char *unused UNUSED)
 	json_t *state = drill_step(c, NULL, 0, NULL, why);
 	const json_t *running = json_object_get(state, "running");
 	const bool by_hand = json_is_true(json_object_get(running, "by_hand"));
-	bool good = state || setup_fail("%s; without a leader a fault ends by itself", why);
+	bool good = state || fail("%s; without a leader a fault ends by itself", why);
 
 	if (by_hand)
-		good = setup_fail("that drill is made by hand: end it on %s", ctl_text(running, "host"));
+		good = fail("that drill is made by hand: end it on %s", ctl_text(running, "host"));
 	else if (running && !drill_note(c, ctl_number(running, "id"),
 	                                json_pack("{s:s}", "why", "an administrator has stopped it")))
-		good = setup_fail("the drill is not stopped, or has just ended; see distcloud status");
+		good = fail("the drill is not stopped, or has just ended; see distcloud status");
 	else if (good && c->json)
 		printf("{\"changed\": %s}\n", running ? "true" : "false");
 	else if (good)
@@ -85,12 +85,12 @@ static bool keep_place(struct ctl *c, uint64_t id)
 		const bool taken = due && !renewed && !begin_by_hand(c, id, why) && is_taken(why);
 
 		if (!lost && (taken || clock_boottime() - renewed_at > DRILL_LEASE_MS * NSEC_MSEC))
-			lost = !setup_fail("the leader has not heard this command for %u s, so other drills "
-			                   "may begin", DRILL_LEASE_MS / 1000);
+			lost = !fail("the leader has not heard this command for %u s, so other drills "
+			             "may begin", DRILL_LEASE_MS / 1000);
 		if (taken && alone)
-			alone = setup_fail("%s; break nothing until that has ended", why);
+			alone = fail("%s; break nothing until that has ended", why);
 		if (renewed && lost)
-			lost = setup_fail("this command has its place again");
+			lost = fail("this command has its place again");
 		renewed_at = renewed ? asked : renewed_at;
 	}
 	return alone;
@@ -104,7 +104,7 @@ static enum ctl_exit ctl_drill_hold(struct ctl *c, const char *unused UNUSED)
 	bool alone;
 
 	for (; !begin_by_hand(c, id, why); ask_pause(c->ask, LOOK_EVERY))
-		if ((!is_taken(why) || clock_boottime() >= end) && !setup_fail("%s", why))
+		if ((!is_taken(why) || clock_boottime() >= end) && !fail("%s", why))
 			return is_taken(why) ? CTL_DEGRADED : CTL_FAILED;
 	drill_catch_signals();
 	(void)signal(SIGPIPE, SIG_IGN);

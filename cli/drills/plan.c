@@ -85,8 +85,8 @@ static bool find_mount(const struct ctl *c, struct drill_plan *p)
 		memcpy(p->mount, server.mount, sizeof(p->mount));
 		return true;
 	}
-	return say_why(p->why, "this machine does not mount the datastore by its [machine], so it cannot "
-	                       "measure: use another one");
+	return fail_into(p->why, "this machine does not mount the datastore by its [machine], so it cannot "
+	                 "measure: use another one");
 }
 
 static bool is_upgraded(const struct cluster_status *status)
@@ -105,20 +105,20 @@ static bool cluster_allows(const struct cluster_status *status, char why[WHY_BYT
 	const uint64_t sites = status->sites;
 
 	if (!is_upgraded(status))
-		return say_why(why, "an upgrade is not finished; distcloud upgrade says what to do next");
+		return fail_into(why, "an upgrade is not finished; distcloud upgrade says what to do next");
 	if (running)
-		return say_why(why, "another drill is running, from %s", ctl_text(running, "host"));
+		return fail_into(why, "another drill is running, from %s", ctl_text(running, "host"));
 	if (sites < DATA_SITES)
-		return say_why(why, "it needs three sites with data, and the cluster has %" PRIu64, sites);
+		return fail_into(why, "it needs three sites with data, and the cluster has %" PRIu64, sites);
 	if (!status->healthy)
-		return say_why(why, "the cluster is not healthy: %s",
-		               status->problems.n > 0 ? status->problems.at[0]->text : "");
+		return fail_into(why, "the cluster is not healthy: %s",
+		                 status->problems.n > 0 ? status->problems.at[0]->text : "");
 	FOR_EACH_IN(o, &status->servers)
 		if (o->state == SERVER_DRAINING)
-			return say_why(why, "core server %" PRIu32 " is being drained", o->id);
+			return fail_into(why, "core server %" PRIu32 " is being drained", o->id);
 	FOR_EACH_IN(check, &status->checks)
 		if (check->code == PROBLEM_VOTES_CHANGING)
-			return say_why(why, "%s", check->text);
+			return fail_into(why, "%s", check->text);
 	return true;
 }
 
@@ -143,10 +143,11 @@ bool is_in_a_home(const struct cluster_status *status, uint64_t server)
 /* A leader of 0.3.0 names no path. */
 static bool refuse_home(const char *site, const char *path, char why[WHY_BYTES])
 {
-	return say_why(why, "%s is a home of local durability%s%.160s, which bars the whole site from drills: "
-	                    "choose a target elsewhere with --site or --server, or run distcloud durability "
-	                    "set PATH default for each path that distcloud durability show has there",
-	               site, *path ? " for " : "", path);
+	return fail_into(why,
+	                 "%s is a home of local durability%s%.160s, which bars the whole site from drills: "
+	                 "choose a target elsewhere with --site or --server, or run distcloud durability "
+	                 "set PATH default for each path that distcloud durability show has there", site,
+	                 *path ? " for " : "", path);
 }
 
 static bool keeps_majority(const struct cluster_status *status, const struct server_list *targets)
@@ -167,13 +168,13 @@ static bool targets_allow(const struct cluster_status *status, const struct serv
                           char why[WHY_BYTES])
 {
 	char *verdict;
-	const bool ok = ctl_may_stop_all(status, targets, &verdict) || say_why(why, "%s", verdict);
+	const bool ok = ctl_may_stop_all(status, targets, &verdict) || fail_into(why, "%s", verdict);
 
 	mem_free(verdict);
 	if (!ok)
 		return false;
 	if (!keeps_majority(status, targets))
-		return say_why(why, "the other hint servers have no majority of the votes");
+		return fail_into(why, "the other hint servers have no majority of the votes");
 	FOR_EACH_IN(s, targets) {
 		const struct status_home *home = home_around(status, s->id);
 		const char *site = s->site, *narrow = status_site(status, site)->narrow_project;
@@ -181,8 +182,8 @@ static bool targets_allow(const struct cluster_status *status, const struct serv
 		if (home)
 			return refuse_home(site, home->path, why);
 		if (s->kind == SERVER_CORE && *narrow)
-			return say_why(why, "project %s has fewer than three sites, and needs %s", narrow,
-			               site);
+			return fail_into(why, "project %s has fewer than three sites, and needs %s", narrow,
+			                 site);
 	}
 	return true;
 }
@@ -205,9 +206,9 @@ static bool choose_named(const json_t *settings, struct drill_plan *p)
 	if (p->targets.n > 0)
 		return targets_allow(p->status, &p->targets, p->why);
 	if (json_object_get(settings, "site"))
-		return say_why(p->why, "no site %s has core or hint servers; see distcloud site list", site);
-	return say_why(p->why, "%" PRIu64 " is no core or hint server in use; see distcloud server list",
-	               ctl_number(settings, "server"));
+		return fail_into(p->why, "no site %s has core or hint servers; see distcloud site list", site);
+	return fail_into(p->why, "%" PRIu64 " is no core or hint server in use; see distcloud server list",
+	                 ctl_number(settings, "server"));
 }
 
 /* The one that may be broken and comes next after the last drill's, by their ids. */
@@ -240,12 +241,12 @@ static void describe(const json_t *settings, struct drill_plan *p)
 	char what[WHY_BYTES];
 
 	if (json_object_get(settings, "site"))
-		say_why(what, "%s of the core and hint servers in %s", fault, ctl_text(settings, "site"));
+		fail_into(what, "%s of the core and hint servers in %s", fault, ctl_text(settings, "site"));
 	else if (first)
-		say_why(what, "%s of %s server %" PRIu32 "%s", fault, server_kind_text(first), first->id,
-		        ctl_server_place(first));
+		fail_into(what, "%s of %s server %" PRIu32 "%s", fault, server_kind_text(first), first->id,
+		          ctl_server_place(first));
 	else
-		say_why(what, "%s of a server", fault);
+		fail_into(what, "%s of a server", fault);
 	snprintf(p->what, sizeof(p->what), "%.199s", what);
 }
 
@@ -268,7 +269,7 @@ bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
 	p->status = ctl_get_status(c);
 	if (p->status)
 		ctl_add_releases(c, p->status);
-	good = (p->status || say_why(p->why, "the leader does not answer")) &&
+	good = (p->status || fail_into(p->why, "the leader does not answer")) &&
 	       cluster_allows(p->status, p->why) && find_mount(c, p) &&
 	       (json_object_get(settings, "site") || json_object_get(settings, "server")
 	                ? choose_named(settings, p)
@@ -284,13 +285,12 @@ bool drill_wake(struct ctl *c, const struct status_server *server, char why[WHY_
 	const int rc = ask(c->ask, id, server->addr, id, "drill-wake", NULL, LEADER_WITHIN, &reply);
 
 	if (rc == -EREMOTEIO)
-		say_why(why,
-		        "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
-		        "distcloud-fault.socket there",
-		        server_kind_text(server), id, ctl_server_place(server), ctl_text(reply, "error"));
+		fail_into(why, "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
+		          "distcloud-fault.socket there", server_kind_text(server), id,
+		          ctl_server_place(server), ctl_text(reply, "error"));
 	else if (rc < 0)
-		say_why(why, "%s server %" PRIu32 "%s does not answer this machine", server_kind_text(server),
-		        id, ctl_server_place(server));
+		fail_into(why, "%s server %" PRIu32 "%s does not answer this machine", server_kind_text(server),
+		          id, ctl_server_place(server));
 	json_decref(reply);
 	return rc == 0;
 }

@@ -14,7 +14,7 @@
 #define LOOK_EVERY (250 * NSEC_MSEC)
 #define LEADER_WITHIN (4 * NSEC_SEC)  /* an election takes less */
 #define TROUBLE_LASTS NSEC_SEC        /* a server finds a new way to the leader sooner */
-#define WHY_BYTES 480
+#define WHY_BYTES FAIL_WHY_BYTES
 
 /* --- plan.c: what is to be broken, and whether it may be --- */
 
@@ -52,7 +52,6 @@ bool is_in_a_home(const struct cluster_status *status, uint64_t server);
 
 /* --- order.c: what the runner and the targets share --- */
 
-PRINTF(2, 3) bool say_why(char why[WHY_BYTES], const char *fmt, ...); /* returns false */
 uint64_t drill_new_id(void);
 bool drill_lists(const json_t *o, const char *key, uint64_t id);
 /* Takes over `args`, which may be NULL. Returns the state of drills, or NULL and why. */

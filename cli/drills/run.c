@@ -31,7 +31,7 @@ static bool ends(struct run *r, enum drill_result result, const char *why)
 {
 	if (!r->result || (result == DRILL_RESULT_FAILED && r->result == DRILL_RESULT_ABORTED)) {
 		r->result = result;
-		say_why(r->why, "%s", why);
+		fail_into(r->why, "%s", why);
 	}
 	return false;
 }
@@ -105,18 +105,17 @@ static bool is_prepared(struct run *r, const struct cluster_status *status, char
 	if (load.state == LOAD_FAILED)
 		return ends(r, DRILL_RESULT_SKIPPED, load.why);
 	if (load.state != LOAD_WORKS)
-		return say_why(lacks, "its first write to %s has not returned", r->plan.mount);
+		return fail_into(lacks, "its first write to %s has not returned", r->plan.mount);
 	FOR_EACH_IN(s, &r->plan.targets) {
 		if (drill_lists(running, "ready", s->id))
 			continue;
 		if (!drill_wake(r->c, s, lacks))
 			return ends(r, DRILL_RESULT_SKIPPED, lacks);
-		ready = say_why(lacks,
-		                "the machine of %s server %" PRIu32 "%s has not joined in; see "
-		                "journalctl -u distcloud-fault there",
-		                server_kind_text(s), s->id, ctl_server_place(s));
+		ready = fail_into(lacks, "the machine of %s server %" PRIu32 "%s has not joined in; see "
+		                  "journalctl -u distcloud-fault there", server_kind_text(s), s->id,
+		                  ctl_server_place(s));
 	}
-	return ready && (!r->watch.since || say_why(lacks, "the cluster does not stay healthy"));
+	return ready && (!r->watch.since || fail_into(lacks, "the cluster does not stay healthy"));
 }
 
 static bool prepare(struct run *r)
@@ -147,7 +146,7 @@ static void judge_load(struct run *r)
 	load_get(r->load, &load);
 	put_ms(r, "stall_ms", load.stall);
 	admin_put_text(r->report, "stalled", load.stalled);
-	say_why(why, "%s has stalled for more than %g s", load.stalled, (double)limit / NSEC_SEC);
+	fail_into(why, "%s has stalled for more than %g s", load.stalled, (double)limit / NSEC_SEC);
 	if (load.state == LOAD_FAILED)
 		ends(r, DRILL_RESULT_FAILED, load.why);
 	else if (load.stall > limit && !r->result) /* with a real fault, a stall proves nothing */
@@ -192,8 +191,8 @@ static void watch_fault(struct run *r)
 
 		all_down_at = back ? all_down_at : clock_boottime();
 		if (!why[0] && back && clock_boottime() - all_down_at > HEALTHY_FOR)
-			say_why(why, "%s server %" PRIu32 " has come back before its time",
-			        server_kind_text(back), back->id);
+			fail_into(why, "%s server %" PRIu32 " has come back before its time",
+			          server_kind_text(back), back->id);
 		if (why[0])
 			ends(r, DRILL_RESULT_ABORTED, why);
 		judge_load(r);
@@ -242,8 +241,8 @@ static bool wait_for_recovery(struct run *r)
 		if (!healthy_at && r->result == DRILL_RESULT_ABORTED) {
 			over = targets_are_back(r, status) || now - r->undone_at > RETURN_WITHIN;
 		} else if (!healthy_at && now - r->undone_at > RECOVER_WITHIN) {
-			say_why(why, "the cluster has not recovered in 10 min: %s",
-			        status ? status->health : "");
+			fail_into(why, "the cluster has not recovered in 10 min: %s",
+			          status ? status->health : "");
 			over = !ends(r, DRILL_RESULT_FAILED, why);
 		}
 		status_free(status);
@@ -268,7 +267,7 @@ static bool replicas_are_whole(struct run *r, const struct load_figures *load, c
 {
 	json_t *args = json_pack("{s:I}", "ino", (json_int_t)load->ino), *bytes = json_object(), *file = NULL;
 	bool whole = ctl_ask_leader(r->c, "file-show", args, &file) == 0 ||
-	             say_why(why, "the leader does not show /" LOAD_FILE);
+	             fail_into(why, "the leader does not show /" LOAD_FILE);
 	const json_t *site;
 	size_t i;
 
@@ -277,8 +276,9 @@ static bool replicas_are_whole(struct run *r, const struct load_figures *load, c
 		const uint64_t has = ctl_number(bytes, json_string_value(site)) / PAGE_BYTES;
 
 		if (has < load->pages)
-			whole = say_why(why, "%s has only %" PRIu64 " of the %" PRIu64 " pages of /" LOAD_FILE,
-			                json_string_value(site), has, load->pages);
+			whole = fail_into(why,
+			                  "%s has only %" PRIu64 " of the %" PRIu64 " pages of /" LOAD_FILE,
+			                  json_string_value(site), has, load->pages);
 	}
 	if (whole)
 		admin_put(r->report, "whole_replicas", i);
@@ -346,7 +346,7 @@ static enum ctl_exit hand_in(struct run *r)
 		(void)ctl_print_json(r->report);
 	else
 		drill_print_report(r->report);
-	if (!state && !setup_fail("this report is not kept: %s", why))
+	if (!state && !fail("this report is not kept: %s", why))
 		return CTL_FAILED;
 	return r->result ? CTL_DEGRADED : CTL_OK;
 }
@@ -354,7 +354,7 @@ static enum ctl_exit hand_in(struct run *r)
 static bool is_agreed(const struct run *r)
 {
 	if (r->result)
-		return setup_fail("no drill now: %s", r->why);
+		return fail("no drill now: %s", r->why);
 	if (!ctl_has(r->c, &option_yes))
 		fprintf(stderr, "This breaks the real cluster for %g s: %s.\n",
 		        (double)ctl_number(r->settings, "length_ms") / 1000, r->plan.what);
@@ -410,7 +410,7 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 	char why[WHY_BYTES];
 	enum ctl_exit code;
 
-	if (!state && !setup_fail("no drill now: %s", r.why))
+	if (!state && !fail("no drill now: %s", r.why))
 		return CTL_FAILED;
 	if (ctl_has(c, &option_scheduled) && !is_here(c, ctl_number(schedule, "access"))) {
 		tell(&r, "no drills are scheduled on this machine any more, so its timer ends");

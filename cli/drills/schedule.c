@@ -49,8 +49,8 @@ bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES])
 		if (strcmp(text, at) == 0 || strcmp(text + strlen("Sun "), at) == 0)
 			return true;
 	}
-	return say_why(why, "it was started on %s, and its time is %s: the clock was set, or the machine was "
-	                    "suspended", text, *at ? at : "not set");
+	return fail_into(why, "it was started on %s, and its time is %s: the clock was set, or the machine was "
+	                 "suspended", text, *at ? at : "not set");
 }
 
 static const char *at_given(const struct ctl *c)
@@ -127,7 +127,7 @@ static enum ctl_exit ctl_drill_schedule(struct ctl *c, const char *unused UNUSED
 	state = store(c, settings, &when, &plan);
 	schedule = json_object_get(state, "schedule");
 	if (!state) {
-		(void)setup_fail("nothing is scheduled: %s", plan.why);
+		fail("nothing is scheduled: %s", plan.why);
 	} else {
 		const bool timed = timers_are_possible() && services_by_systemd(c->config_path) &&
 		                   timer_install(&when);
@@ -138,8 +138,8 @@ static enum ctl_exit ctl_drill_schedule(struct ctl *c, const char *unused UNUSED
 		else
 			drill_print_schedule("drills run ", schedule);
 		if (!timed)
-			(void)setup_fail("no timer runs them yet, since that needs root, systemd and the usual "
-			                 "configuration file: let cron call distcloud drill now --scheduled");
+			ctl_warn("no timer runs them yet, since that needs root, systemd and the usual "
+			         "configuration file: let cron call distcloud drill now --scheduled");
 		code = timed ? CTL_OK : CTL_DEGRADED;
 	}
 	drill_plan_free(&plan);
@@ -156,7 +156,7 @@ static enum ctl_exit ctl_drill_unschedule(struct ctl *c, const char *unused UNUS
 	json_t *state = drill_step(c, "unschedule", 0, NULL, why);
 
 	if (!state)
-		(void)setup_fail("the schedule stays: %s", why);
+		fail("the schedule stays: %s", why);
 	else if (c->json)
 		(void)ctl_print_json(state);
 	else

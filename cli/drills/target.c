@@ -27,7 +27,7 @@ static bool revive_one(const char *config_path, const char *name, bool killed)
 		return true;
 	config_find_file(config_path, name, file);
 	if (config_load_server(&server, file, name, 0, why, sizeof(why)) < 0)
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	if (!killed)
 		return !files_in_use(server.directory); /* it has ended meanwhile */
 	return service_start_again(config_path, name, &server);
@@ -38,7 +38,7 @@ static bool revive_patiently(const char *config_path, const char *name, bool kil
 {
 	for (unsigned tries = 1; !revive_one(config_path, name, killed); tries++) {
 		if (tries == REVIVE_TRIES)
-			return setup_fail("%s is not back; repeat distcloud drill revive", name);
+			return fail("%s is not back; repeat distcloud drill revive", name);
 		sleep(1);
 	}
 	printf("the %s of %s is undone\n", killed ? "kill" : "pause", name);
@@ -84,7 +84,7 @@ static bool waits_for_all(struct ctl *c, struct watch *w)
 
 		begins = !why[0] && !w->since && drill_phase_of(running) == DRILL_PHASE_FAULT;
 		if (drill_phase_of(running) == DRILL_PHASE_RECOVERY && !why[0])
-			say_why(why, "it is over");
+			fail_into(why, "it is over");
 		status_free(status);
 		if (!begins)
 			ask_pause(c->ask, LOOK_EVERY / 2);
@@ -113,7 +113,7 @@ static bool arm(timer_t *timer, nsec_t after)
 
 	return (timer_create(CLOCK_BOOTTIME, &event, timer) == 0 &&
 	        timer_settime(*timer, 0, &when, NULL) == 0) ||
-	       setup_fail("cannot set a timer: %s", err_text(-errno));
+	       fail("cannot set a timer: %s", err_text(-errno));
 }
 
 static void hold(struct ctl *c, struct watch *w, nsec_t deadline, char why[WHY_BYTES])
@@ -149,7 +149,7 @@ static bool take_part(struct ctl *c, struct watch *w, const json_t *running)
 		printf("%s of %s for %g s, by a drill from %s\n", kill ? "kill" : "pause", here->name,
 		       (double)length / NSEC_SEC, ctl_text(running, "host"));
 		if (!why[0] && !service_signal(c->config_path, here->name, kill ? SIGKILL : SIGSTOP))
-			say_why(why, "the machine of server %" PRIu32 " cannot stop it", here->id);
+			fail_into(why, "the machine of server %" PRIu32 " cannot stop it", here->id);
 	}
 	hold(c, w, deadline, why);
 	printf("%s\n", why[0] ? why : "the time is over");
@@ -174,7 +174,7 @@ static enum ctl_exit ctl_drill_target(struct ctl *c, const char *unused UNUSED)
 	if (!revive(c->config_path))
 		return CTL_FAILED;
 	state = drill_step(c, NULL, 0, NULL, why);
-	if (!state && !setup_fail("%s", why))
+	if (!state && !fail("%s", why))
 		return CTL_FAILED;
 	running = json_object_get(state, "running");
 	own = own_targets(c, running);

@@ -24,19 +24,6 @@
 #define STOP_LOOK_EVERY_US 100000
 #define STOP_LOOKS 3000 /* five minutes, as in the units */
 
-bool setup_fail(const char *fmt, ...)
-{
-	va_list ap;
-
-	fflush(stdout);
-	fputs("distcloud: ", stderr);
-	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
-	va_end(ap);
-	fputc('\n', stderr);
-	return false;
-}
-
 static const char *below(const char *dir, const char *name, char out[PATH_BYTES])
 {
 	snprintf(out, PATH_BYTES, "%s%s%s", dir, name ? "/" : "", name ? name : "");
@@ -75,7 +62,7 @@ bool files_make_dir(const char *path, unsigned mode)
 			continue;
 		snprintf(part, sizeof(part), "%.*s", (int)i, path);
 		if (mkdir(part, wanted) < 0 ? errno != EEXIST : chmod(part, wanted) < 0 || !sync_parent(part))
-			return setup_fail("cannot make the directory %s: %s", part, err_text(-errno));
+			return fail("cannot make the directory %s: %s", part, err_text(-errno));
 	}
 	return true;
 }
@@ -83,7 +70,7 @@ bool files_make_dir(const char *path, unsigned mode)
 bool files_rename(const char *from, const char *to)
 {
 	return (rename(from, to) == 0 && sync_parent(to)) ||
-	       setup_fail("cannot write %s: %s", to, err_text(-errno));
+	       fail("cannot write %s: %s", to, err_text(-errno));
 }
 
 /* `like`: has the owner; may be NULL. */
@@ -100,7 +87,7 @@ static bool write_whole(const char *path, const void *bytes, size_t len, unsigne
 	       (!like || fchown(fd, like->st_uid, like->st_gid) == 0) && fchmod(fd, mode) == 0 &&
 	       fsync(fd) == 0;
 	if (!good)
-		(void)setup_fail("cannot write %s: %s", path, err_text(-errno));
+		fail("cannot write %s: %s", path, err_text(-errno));
 	if (fd >= 0)
 		close(fd);
 	return good && files_rename(aside, path);
@@ -117,7 +104,7 @@ bool files_replace(const char *path, const char *text)
 	struct stat st;
 	const bool good = real && stat(real, &st) == 0
 	                          ? write_whole(real, text, strlen(text), st.st_mode & ALLPERMS, &st)
-	                          : setup_fail("cannot write %s: %s", path, err_text(-errno));
+	                          : fail("cannot write %s: %s", path, err_text(-errno));
 
 	free(real);
 	return good;
@@ -131,7 +118,7 @@ char *files_read(const char *path)
 
 	errno = text ? EIO : errno; /* of a short read */
 	if (!text || read(fd, text, (size_t)st.st_size) != st.st_size) {
-		(void)setup_fail("cannot read %s: %s", path, err_text(-errno));
+		fail("cannot read %s: %s", path, err_text(-errno));
 		mem_free(text);
 		text = NULL;
 	}
@@ -143,7 +130,7 @@ char *files_read(const char *path)
 static int remove_one(const char *path, const struct stat *st UNUSED, int type UNUSED, struct FTW *at UNUSED)
 {
 	if (remove(path) < 0)
-		(void)setup_fail("cannot delete %s: %s", path, err_text(-errno));
+		fail("cannot delete %s: %s", path, err_text(-errno));
 	return 0;
 }
 
@@ -423,7 +410,7 @@ static bool erase_place(const struct config *server, const char *dir, bool own)
 	if (!own && files_exist(dir, "identity"))
 		return true;
 	if (files_in_use(dir))
-		return setup_fail("a server still runs on %s: stop it, and repeat this command", dir);
+		return fail("a server still runs on %s: stop it, and repeat this command", dir);
 	if (own && server->kind == SERVER_CORE)
 		remove_further_data(dir);
 	for (unsigned i = 0; own && i < ARRAY_LEN(stored); i++)
@@ -437,7 +424,7 @@ static bool erase_place(const struct config *server, const char *dir, bool own)
 	(void)rmdir(below(dir, DISK_REBUILDING, path));
 	(void)rmdir(below(dir, DISK_FORMATTING, path));
 	if (user_owns(dir) && chown(dir, 0, 0) < 0)
-		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));
+		return fail("cannot give %s to root: %s", dir, err_text(-errno));
 	return true;
 }
 
@@ -451,8 +438,7 @@ bool files_erase_server(const struct config *server)
 	                  files_exist(server->directory, DATA_DIR_MOVING));
 
 	if (data[0] && own && files_in_use(server->directory))
-		return setup_fail("a server still runs on %s: stop it, and repeat this command",
-		                  server->directory);
+		return fail("a server still runs on %s: stop it, and repeat this command", server->directory);
 	return (!data[0] || erase_place(server, data, own_data)) &&
 	       erase_place(server, server->directory, own);
 }

@@ -236,18 +236,18 @@ bool host_find(const char *address, const char *towards, struct host *out)
 	if (host_is_plain_name(name) && strcmp(name, "localhost") != 0)
 		memcpy(out->name, name, sizeof(out->name));
 	if (address && towards && is_loopback(address) && !(source_for(towards, source) && is_loopback(source)))
-		return setup_fail("%s is a loopback address, which no other machine reaches: name another one "
-		                  "with --address, or leave that out", ctl_shown(address));
+		return fail("%s is a loopback address, which no other machine reaches: name another one "
+		            "with --address, or leave that out", ctl_shown(address));
 	if (!address && towards && source_for(towards, source))
 		address = source;
 	if (address && why_unfit(address))
-		return setup_fail("%s is %s: name a lasting, routed one with --address", ctl_shown(address),
-		                  why_unfit(address));
+		return fail("%s is %s: name a lasting, routed one with --address", ctl_shown(address),
+		            why_unfit(address));
 	if (search(address, out) == 1)
 		return true;
-	return address ? setup_fail("%s is no IP address of this machine", ctl_shown(address))
-	               : setup_fail("cannot tell at which address the other machines reach this one: name it "
-	                            "with --address");
+	return address ? fail("%s is no IP address of this machine", ctl_shown(address))
+	               : fail("cannot tell at which address the other machines reach this one: name it "
+	                      "with --address");
 }
 
 void host_find_names(struct host *h)
@@ -287,6 +287,6 @@ bool host_port_is_free(const struct host *h, unsigned port)
 {
 	const int rc = try_port(h->address, port);
 
-	return rc == 0 || setup_fail("cannot listen at %s on port %u: %s%s", h->address, port, err_text(rc),
-	                             rc == -EADDRINUSE ? "; stop the program that does" : "");
+	return rc == 0 || fail("cannot listen at %s on port %u: %s%s", h->address, port, err_text(rc),
+	                       rc == -EADDRINUSE ? "; stop the program that does" : "");
 }

@@ -54,9 +54,9 @@ static bool has_its_mount(const char *dir, const char *what)
 	const bool good = !missing;
 
 	if (missing)
-		(void)setup_fail("the %s for %s is not mounted, so nothing is created: /etc/fstab names %s. "
-		                 "Mount it, and repeat this command",
-		                 what, dir, missing);
+		fail("the %s for %s is not mounted, so nothing is created: /etc/fstab names %s. "
+		     "Mount it, and repeat this command",
+		     what, dir, missing);
 	mem_free(missing);
 	return good;
 }

@@ -57,8 +57,7 @@ static bool from_uri(const char *uri, struct nbd_image *out)
 	const char *last = socket ? strrchr(socket, '/') : NULL;
 
 	if (!last)
-		return setup_fail("%s has no socket: use a URI that distcloud nbd uri has printed",
-		                  ctl_shown(uri));
+		return fail("%s has no socket: use a URI that distcloud nbd uri has printed", ctl_shown(uri));
 	out->export = decode(name, (size_t)(socket - name));
 	socket += strlen(URI_SOCKET);
 	out->directory = decode(socket, (size_t)(last - socket));
@@ -110,20 +109,18 @@ static bool choose(const struct ctl *c, const char *given, struct choice *ch)
 		consider(ch, config->kind == SERVER_ACCESS ? c->config_path : file, NULL);
 	mem_free(config);
 	if (!loaded && c->config_given)
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	if (ch->servers == 0 && ch->off)
-		return setup_fail("access server %" PRIu32
-		                  " serves no NBD: write nbd = yes into its section of the "
-		                  "configuration, and reload it",
-		                  ch->off);
+		return fail("access server %" PRIu32
+		            " serves no NBD: write nbd = yes into its section of the "
+		            "configuration, and reload it", ch->off);
 	if (ch->servers == 0 && access(CONFIG_NBD_DIRECTORY "/" NBD_COMMON_SOCKET, F_OK) < 0 && errno == ENOENT)
-		return setup_fail("%s: found no configuration of its access server by %s, and no socket in the "
-		                  "default directory " CONFIG_NBD_DIRECTORY "; name that server's file with "
-		                  "--config", ctl_shown(given), ctl_shown(c->config_path));
+		return fail("%s: found no configuration of its access server by %s, and no socket in the "
+		            "default directory " CONFIG_NBD_DIRECTORY "; name that server's file with "
+		            "--config", ctl_shown(given), ctl_shown(c->config_path));
 	if (ch->servers > 1)
-		return setup_fail(
-			"%s: several access servers here serve NBD; name the image on the mount of one",
-			ctl_shown(given));
+		return fail("%s: several access servers here serve NBD; name the image on the mount of one",
+		            ctl_shown(given));
 	return true;
 }
 
@@ -155,11 +152,11 @@ bool nbd_image_find(const struct ctl *c, const char *given, const char *format, 
 	if (realpath(given, real) && stat(real, &st) == 0) {
 		ch.mount = mount = ctl_mount_of(real);
 		if (!mount)
-			return setup_fail("%s is not on the mount of a datastore", ctl_shown(given));
+			return fail("%s is not on the mount of a datastore", ctl_shown(given));
 		path = real + strlen(mount);
 		out->ino = st.st_ino;
 	} else if (is_on_a_mount(given)) {
-		return setup_fail("%s: %s", ctl_shown(given), err_text(-errno));
+		return fail("%s: %s", ctl_shown(given), err_text(-errno));
 	}
 	found = choose(c, given, &ch);
 	mem_free(mount);
@@ -193,10 +190,10 @@ static int dial(const struct ctl *c, const char *directory)
 	rc = -errno;
 	if (fd >= 0)
 		close(fd);
-	(void)setup_fail("%s: %s; %s", ctl_shown(a.sun_path), err_text(rc),
-	                 rc == -EACCES
-	                         ? "only root and the members of nbd_group may connect"
-	                         : "the access server here has to run, with nbd = yes: see distcloud status");
+	fail("%s: %s; %s", ctl_shown(a.sun_path), err_text(rc),
+	     rc == -EACCES
+	             ? "only root and the members of nbd_group may connect"
+	             : "the access server here has to run, with nbd = yes: see distcloud status");
 	return -1;
 }
 
@@ -259,13 +256,11 @@ char *nbd_image_ask(const struct ctl *c, const struct nbd_image *image, uint32_t
 	if (rc == 0 && type == NBD_REP_ACK)
 		return answer;
 	if (rc == -EAGAIN)
-		(void)setup_fail("%s: the access server has not answered in time; see distcloud why PATH",
-		                 ctl_shown(path));
+		fail("%s: the access server has not answered in time; see distcloud why PATH", ctl_shown(path));
 	else if (rc < 0)
-		(void)setup_fail("%s: the access server has not answered (%s); see its log", ctl_shown(path),
-		                 err_text(rc));
+		fail("%s: the access server has not answered (%s); see its log", ctl_shown(path), err_text(rc));
 	else
-		(void)setup_fail("%s: %s", ctl_shown(path), ctl_shown(answer));
+		fail("%s: %s", ctl_shown(path), ctl_shown(answer));
 	mem_free(answer);
 	return NULL;
 }

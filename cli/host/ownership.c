@@ -128,7 +128,7 @@ bool ownership_check(struct ctl *c, const struct cluster_status *status)
 {
 	char why[OWNERSHIP_WHY_BYTES];
 
-	return ownership_of_machine(c, status, why) == OWNED_HERE || setup_fail("%s", why);
+	return ownership_of_machine(c, status, why) == OWNED_HERE || fail("%s", why);
 }
 
 bool ownership_allows_cert(struct ctl *c, const struct cluster_status *status, const struct config *server)
@@ -137,12 +137,11 @@ bool ownership_allows_cert(struct ctl *c, const struct cluster_status *status, c
 	const enum ownership owned = entry ? of_server(c, server, entry) : OWNED_HERE;
 
 	if (owned == OWNED_ELSEWHERE)
-		return setup_fail("server %" PRIu32
-		                  " runs on another machine, at %s, and a new certificate would "
-		                  "shut it out. If this machine is a clone, run distcloud leave here",
-		                  server->id, entry->addr);
+		return fail("server %" PRIu32
+		            " runs on another machine, at %s, and a new certificate would "
+		            "shut it out. If this machine is a clone, run distcloud leave here", server->id,
+		            entry->addr);
 	return owned == OWNED_HERE || host_has_address(server->listen) ||
-	       setup_fail("server %" PRIu32 " listens at %s, which is no address of this machine: run this "
-	                  "command on its machine, or correct its configuration",
-	                  server->id, server->listen);
+	       fail("server %" PRIu32 " listens at %s, which is no address of this machine: run this "
+	            "command on its machine, or correct its configuration", server->id, server->listen);
 }

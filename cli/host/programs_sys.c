@@ -3,6 +3,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdio_ext.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -43,8 +44,8 @@ static enum ctl_exit run_program(const char *file, const char *name, enum server
 		if (!owned || user_become_owner(owned))
 			execl(program, program, option, "--config", file, name ? "--name" : NULL, name,
 			      (char *)NULL);
-		fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
-		        err_text(-errno));
+		__fpurge(stdout); /* The parent prints what is buffered. */
+		fail("cannot run %s: %s; it is installed beside distcloud", program, err_text(-errno));
 		_exit(127);
 	}
 	if (pid < 0 || waitpid(pid, &state, 0) < 0 || !WIFEXITED(state) || WEXITSTATUS(state) != 0)
@@ -57,18 +58,15 @@ enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_mac
 	static struct config c;
 	char why[512];
 
-	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0) {
-		fprintf(stderr, "distcloud: %s\n", why);
-		return CTL_FAILED;
-	}
+	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0)
+		return fail_with(CTL_FAILED, "%s", why);
 	if (c.data_directory[0] && !mounts_have_both(c.directory, c.data_directory))
 		return CTL_FAILED;
 	if (c.kind != SERVER_ACCESS)
 		return run_program(file, name, c.kind, "--format",
 		                   user_confine(file, name, &c, new_machine) ? c.directory : NULL);
-	fprintf(stderr, "distcloud: %s: an access server stores nothing and needs no format; start "
-	        "distcloud-access\n", file);
-	return CTL_FAILED;
+	return fail_with(CTL_FAILED, "%s: an access server stores nothing and needs no format; start "
+	                 "distcloud-access", file);
 }
 
 bool ctl_move_index(const char *file, const char *name, const struct config *server)

@@ -34,7 +34,7 @@ int services_run(const char *const argv[])
 	if (pid == 0) {
 		dup2(STDERR_FILENO, STDOUT_FILENO);
 		execvp(argv[0], (char *const *)argv);
-		(void)setup_fail("cannot run %s: %s", argv[0], err_text(-errno));
+		fail("cannot run %s: %s", argv[0], err_text(-errno));
 		_exit(127);
 	}
 	return pid > 0 && waitpid(pid, &state, 0) == pid && WIFEXITED(state) ? WEXITSTATUS(state) : -1;
@@ -47,7 +47,7 @@ static bool systemctl(const char *verb, const char *name)
 
 	snprintf(unit, sizeof(unit), "distcloud@%s", name);
 	return services_run(argv) == 0 ||
-	       setup_fail("systemctl %s --now %s has failed; see journalctl -u %s", verb, unit, unit);
+	       fail("systemctl %s --now %s has failed; see journalctl -u %s", verb, unit, unit);
 }
 
 /* Of a server that has ended with an error, and is not to start again. systemd would stay degraded. */
@@ -65,9 +65,9 @@ static void forget_failure(const char *name)
 void service_say_log(const char *config_path, const char *name)
 {
 	if (services_by_systemd(config_path))
-		(void)setup_fail("see journalctl -u distcloud@%s", name);
+		fail("see journalctl -u distcloud@%s", name);
 	else
-		(void)setup_fail("see " LOG_DIR "/%s.log", name);
+		fail("see " LOG_DIR "/%s.log", name);
 }
 
 /* --- without systemd --- */
@@ -119,7 +119,7 @@ static void become_server(const char *config_path, const char *name, const struc
 	snprintf(file, sizeof(file), "distcloud-%s", config_kind_name(server->kind));
 	if (ctl_beside_program(program, sizeof(program), file) == 0)
 		execl(program, program, "--config", config_path, "--name", name, (char *)NULL);
-	(void)setup_fail("cannot run %s: %s", program, err_text(-errno));
+	fail("cannot run %s: %s", program, err_text(-errno));
 	_exit(127);
 }
 
@@ -133,12 +133,12 @@ static bool comes_up(pid_t pid, const char *name, const char *log, off_t from)
 
 		(void)read_file(log, from, text, sizeof(text));
 		if (ended)
-			return setup_fail("%s has ended at once:\n%s", name, text);
+			return fail("%s has ended at once:\n%s", name, text);
 		if (strstr(text, "hint.up: ") || strstr(text, "core.up: ") || strstr(text, "access.up: "))
 			return true;
 		usleep(LOOK_EVERY_US);
 	}
-	return setup_fail("%s does not come up; see %s", name, log);
+	return fail("%s does not come up; see %s", name, log);
 }
 
 static bool spawn(const char *config_path, const char *name, const struct config *server)
@@ -153,14 +153,14 @@ static bool spawn(const char *config_path, const char *name, const struct config
 		return false;
 	log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
 	if (log < 0)
-		return setup_fail("cannot write %s: %s", path, err_text(-errno));
+		return fail("cannot write %s: %s", path, err_text(-errno));
 	from = lseek(log, 0, SEEK_END);
 	fflush(stdout);
 	pid = fork();
 	if (pid == 0)
 		become_server(config_path, name, server, log);
 	close(log);
-	return pid > 0 ? comes_up(pid, name, path, from) : setup_fail("cannot start a process for %s", name);
+	return pid > 0 ? comes_up(pid, name, path, from) : fail("cannot start a process for %s", name);
 }
 
 /* --- either way --- */
@@ -192,7 +192,7 @@ bool service_stop(const char *config_path, const char *name, const struct config
 	for (unsigned i = 0; pid && i < LOOKS / 30 && files_in_use(server->directory); i++)
 		usleep(LOOK_EVERY_US);
 	return !files_in_use(server->directory) ||
-	       setup_fail("%s still runs: stop it, and repeat this command", name);
+	       fail("%s still runs: stop it, and repeat this command", name);
 }
 
 /* The stop job goes on when systemctl no longer waits for it. */
@@ -249,7 +249,7 @@ static bool tell_unit(const char *verb, const char *option, const char *name)
 	const char *const argv[] = {"systemctl", "--quiet", verb, option, unit, NULL};
 
 	snprintf(unit, sizeof(unit), "distcloud@%s", name);
-	return services_run(argv) == 0 || setup_fail("systemctl %s %s %s has failed", verb, option, unit);
+	return services_run(argv) == 0 || fail("systemctl %s %s %s has failed", verb, option, unit);
 }
 
 /* systemd would restart a killed server after a second, unless it is stopped by then. */
@@ -259,7 +259,7 @@ bool service_signal(const char *config_path, const char *name, int signal)
 	char option[32];
 
 	if (!services_by_systemd(config_path))
-		return (pid && kill(pid, signal) == 0) || setup_fail("distcloud has not started %s", name);
+		return (pid && kill(pid, signal) == 0) || fail("distcloud has not started %s", name);
 	snprintf(option, sizeof(option), "--signal=%d", signal);
 	return tell_unit("kill", option, name) && (signal != SIGKILL || tell_unit("stop", "--no-block", name));
 }

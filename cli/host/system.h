@@ -36,7 +36,6 @@ void host_find_names(struct host *h); /* may ask the resolver */
 bool host_port_is_used(const char *address, unsigned port); /* silent */
 
 /* --- files_sys.c --- */
-PRINTF(1, 2) bool setup_fail(const char *fmt, ...); /* prints the sentence, and returns false */
 bool files_exist(const char *dir, const char *name); /* name NULL: `dir` itself */
 bool files_make_dir(const char *path, unsigned mode); /* missing parents are open to all */
 bool files_write(const char *path, const void *bytes, size_t len, unsigned mode); /* whole, and durably */

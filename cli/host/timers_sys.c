@@ -15,7 +15,7 @@ bool timer_switch(const char *verb, const char *unit)
 {
 	const char *const argv[] = {"systemctl", "--quiet", verb, "--now", unit, NULL};
 
-	return services_run(argv) == 0 || setup_fail("systemctl %s --now '%s' has failed", verb, unit);
+	return services_run(argv) == 0 || fail("systemctl %s --now '%s' has failed", verb, unit);
 }
 
 void timer_forget_time(void)
@@ -41,14 +41,13 @@ void timers_end(void)
 		if (!timer_switch("disable", unit))
 			continue;
 		if (strcmp(unit, BACKUP_TIMER) == 0)
-			(void)setup_fail("the timer " BACKUP_TIMER " has ended: schedule the backups on "
-			                 "another machine, and end this one's jobs there with distcloud "
-			                 "backup unschedule --machine NAME PATH");
+			ctl_warn("the timer " BACKUP_TIMER " has ended: schedule the backups on "
+			         "another machine, and end this one's jobs there with distcloud "
+			         "backup unschedule --machine NAME PATH");
 		else
-			(void)setup_fail("the timer %s has ended: set its schedule on another machine, or "
-			                 "end it there; distcloud snapshot schedules lists those of "
-			                 "snapshots",
-			                 ctl_shown(unit));
+			ctl_warn("the timer %s has ended: set its schedule on another machine, or "
+			         "end it there; distcloud snapshot schedules lists those of "
+			         "snapshots", ctl_shown(unit));
 	}
 	globfree(&links);
 }

@@ -181,7 +181,8 @@ bool user_confine(const char *file, const char *name, const struct config *serve
 	if (!against)
 		return true;
 	user_release(name);
-	return setup_fail("notice: %s will run as root, since %s", name, against);
+	ctl_warn("notice: %s will run as root, since %s", name, against);
+	return false;
 }
 
 bool user_add_directory(const char *file, const char *name, const struct config *server)
@@ -194,12 +195,12 @@ bool user_add_directory(const char *file, const char *name, const struct config 
 
 	mem_free(units);
 	if (user_owns(server->data_directory) && (against = prepare_place(file, dir, server->kind)))
-		return setup_fail("%s cannot use %s, since %s", name, dir, against);
+		return fail("%s cannot use %s, since %s", name, dir, against);
 	if (!files_make_dir(dir, 0750))
 		return false;
 	if (stat(server->data_directory, &old) < 0 || chown(dir, old.st_uid, old.st_gid) < 0)
-		return setup_fail("cannot give %s to the owner of %s: %s", dir, server->data_directory,
-		                  err_text(-errno));
+		return fail("cannot give %s to the owner of %s: %s", dir, server->data_directory,
+		            err_text(-errno));
 	if (!sandboxed)
 		return true;
 	if (!write_directories(name, server))

@@ -51,12 +51,12 @@ bool memory_open(struct memory *m, const char *dir, uint64_t cluster, server_id_
 	json_t *copy;
 
 	if (geteuid() != 0)
-		return setup_fail("only root sends notifications");
+		return fail("only root sends notifications");
 	if (!files_make_dir(NOTIFY_RUN_DIR, 0700))
 		return false;
 	*m = (struct memory){.lock = open(NOTIFY_RUN_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 	if (m->lock < 0 || flock(m->lock, LOCK_EX) < 0)
-		return setup_fail("cannot lock " NOTIFY_RUN_DIR ": %s", err_text(-errno));
+		return fail("cannot lock " NOTIFY_RUN_DIR ": %s", err_text(-errno));
 	m->volatile_path = mem_printf(NOTIFY_RUN_DIR "/%" PRIu64 "-%" PRIu32 ".json", cluster, id);
 	m->lasting_path = mem_printf("%s/" NOTIFY_STATE, dir, cluster);
 	copy = load(m->lasting_path);

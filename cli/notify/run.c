@@ -61,7 +61,7 @@ static bool ask_cluster(struct run *r)
 	const int rc = notify_step(r->c, r->test ? "test" : NULL, args, &r->cluster);
 
 	if (rc == -EREMOTEIO && r->test)
-		(void)setup_fail("%s", ctl_text(r->cluster, "error"));
+		fail("%s", ctl_text(r->cluster, "error"));
 	if (rc < 0) {
 		json_decref(r->cluster);
 		r->cluster = NULL;
@@ -210,8 +210,7 @@ static void report(struct run *r, const char *failure)
 		    r->c, "report",
 		    json_pack("{s:I, s:s, s:O*}", "id", (json_int_t)r->id, "failure", failure, "told", r->told),
 		    &reply) == -EREMOTEIO)
-		(void)setup_fail("the leader does not take this machine's report: %s",
-		                 ctl_text(reply, "error"));
+		fail("the leader does not take this machine's report: %s", ctl_text(reply, "error"));
 	json_decref(reply);
 }
 
@@ -256,7 +255,7 @@ static void print_result(const struct run *r)
 
 	json_array_foreach(r->deliveries, i, one)
 		if (*ctl_text(one, "failure"))
-			(void)setup_fail("not sent by %s: %s", ctl_text(one, "way"), ctl_text(one, "failure"));
+			fail("not sent by %s: %s", ctl_text(one, "way"), ctl_text(one, "failure"));
 		else
 			printf("sent by %s: %s\n", ctl_text(one, "way"), ctl_text(one, "subject"));
 	if (r->test && !r->votes)

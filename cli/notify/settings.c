@@ -75,7 +75,7 @@ static enum ctl_exit order(struct ctl *c, const char *step, json_t *args)
 	json_object_del(cluster, "told");
 	json_object_del(cluster, "test");
 	if (rc == -EREMOTEIO) {
-		(void)setup_fail("%s", ctl_text(cluster, "error"));
+		fail("%s", ctl_text(cluster, "error"));
 	} else if (rc == 0 && c->json) {
 		code = ctl_print_json(cluster);
 	} else if (rc == 0) {

@@ -85,7 +85,7 @@ void report_say(struct report *r, enum report_level level, const char *fmt, ...)
 	if (has_said(r, level, text))
 		return;
 	if (!has_said(r, REPORT_WARNING, text) && !has_said(r, REPORT_ERROR, text))
-		fprintf(stderr, "distcloud: %s\n", text);
+		fail("%s", text);
 	(void)json_array_append_new(json_object_get(r->root, level_key[level]), admin_text(text));
 	r->worst = MAX(r->worst, level);
 }

@@ -36,10 +36,8 @@ enum ctl_exit ctl_print_json(const json_t *value)
 {
 	char *text = json_dumps(value, JSON_INDENT(2) | JSON_SORT_KEYS);
 
-	if (!text) {
-		fprintf(stderr, "distcloud: the answer is no JSON\n");
-		return CTL_FAILED;
-	}
+	if (!text)
+		return fail_with(CTL_FAILED, "the answer is no JSON");
 	puts(text);
 	free(text);
 	return CTL_OK;

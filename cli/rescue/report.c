@@ -57,11 +57,9 @@ bool report_fail(struct rescue *r, const char *fmt, ...)
 	va_list args;
 
 	end_progress(r);
-	fputs("distcloud: ", stderr);
 	va_start(args, fmt);
-	vfprintf(stderr, fmt, args);
+	vfail(fmt, args);
 	va_end(args);
-	fputc('\n', stderr);
 	return false;
 }
 

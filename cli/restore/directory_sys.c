@@ -30,7 +30,7 @@ static bool open_copy(struct restore_source *s, const char *copy, const struct c
 {
 	const int rc = kv_open_lmdb(&s->kv, copy, ALIGN_DOWN(hint->catalog, 1u << 20));
 
-	return rc == 0 || setup_fail("cannot make a catalog in %s: %s", copy, err_text(rc));
+	return rc == 0 || fail("cannot make a catalog in %s: %s", copy, err_text(rc));
 }
 
 static bool is_same(const char *a, const char *b)
@@ -48,17 +48,16 @@ static bool copy_directory(struct restore_source *s, const char *copy, const str
 	int rc;
 
 	if (!is_same(s->path, hint->directory) && files_stay_in_use(s->path)) /* we may hold our own */
-		return setup_fail("a hint server runs on %s: stop it first", ctl_shown(s->path));
+		return fail("a hint server runs on %s: stop it first", ctl_shown(s->path));
 	below(s->path, CATALOG, from);
 	rc = stat(below(from, "data.mdb", data), &st) < 0 ? -errno : kv_open_read_only(&kv, from);
 	if (rc < 0)
-		return setup_fail("cannot read the catalog in %s: %s", ctl_shown(s->path), err_text(rc));
+		return fail("cannot read the catalog in %s: %s", ctl_shown(s->path), err_text(rc));
 	s->wall = (uint64_t)st.st_mtim.tv_sec * NSEC_SEC;
 	rc = kv_export_file(kv, below(copy, "data.mdb", data));
 	kv_close(kv);
 	if (rc < 0)
-		return setup_fail("cannot copy the catalog in %s to %s: %s", ctl_shown(s->path), copy,
-		                  err_text(rc));
+		return fail("cannot copy the catalog in %s to %s: %s", ctl_shown(s->path), copy, err_text(rc));
 	return open_copy(s, copy, hint);
 }
 
@@ -72,12 +71,12 @@ static bool find_image(struct restore_source *s, const struct config *hint)
 	if (!path)
 		path = catalog_image_find(&r, s->path);
 	if (!path && data_label_read(s->path, &label) == 0)
-		return setup_fail("%s has only the data of core server %" PRIu32 ": its images of the catalog "
-		                  "lie beside its index, which was last in %s",
-		                  ctl_shown(s->path), label.server, ctl_shown(label.directory));
+		return fail("%s has only the data of core server %" PRIu32 ": its images of the catalog "
+		            "lie beside its index, which was last in %s", ctl_shown(s->path), label.server,
+		            ctl_shown(label.directory));
 	if (!path)
-		return setup_fail("%s has no catalog, and no sound image of cluster %" PRIu64,
-		                  ctl_shown(s->path), hint->cluster);
+		return fail("%s has no catalog, and no sound image of cluster %" PRIu64, ctl_shown(s->path),
+		            hint->cluster);
 	snprintf(s->path, sizeof(s->path), "%s", path);
 	mem_free(path);
 	return true;
@@ -91,7 +90,7 @@ static bool copy_image(struct restore_source *s, const char *copy, const struct 
 		return false;
 	r.into = s->kv;
 	if (catalog_image_load(&r, s->path) < 0)
-		return setup_fail("%s %s", ctl_shown(s->path), r.why);
+		return fail("%s %s", ctl_shown(s->path), r.why);
 	s->wall = r.image.wall;
 	return true;
 }
@@ -118,11 +117,11 @@ bool source_open(struct restore_source *s, const char *given, const char *stage,
 	}
 	rc = catalog_open(&s->catalog, s->kv);
 	if (rc < 0)
-		return setup_fail("the catalog in %s cannot be used: %s", ctl_shown(s->path), err_text(rc));
+		return fail("the catalog in %s cannot be used: %s", ctl_shown(s->path), err_text(rc));
 	catalog_get_stats(s->catalog, &stats);
 	return stats.cluster == hint->cluster ||
-	       setup_fail("%s is of cluster %" PRIu64 ", and this is cluster %" PRIu64, ctl_shown(s->path),
-	                  stats.cluster, hint->cluster);
+	       fail("%s is of cluster %" PRIu64 ", and this is cluster %" PRIu64, ctl_shown(s->path),
+	            stats.cluster, hint->cluster);
 }
 
 void source_close(struct restore_source *s)
@@ -147,7 +146,7 @@ bool directory_make_stage(const char *parent, char out[RESTORE_PATH_BYTES])
 	}
 	below(temporary ? temporary : "/var/tmp", "distcloud-restore.XXXXXX", out);
 	return mkdtemp(out) ||
-	       setup_fail("cannot make %s: %s; TMPDIR names another place", out, err_text(-errno));
+	       fail("cannot make %s: %s; TMPDIR names another place", out, err_text(-errno));
 }
 
 /* What an interrupted attempt has moved there already is the older one, and stays. */
@@ -183,7 +182,7 @@ static bool replace_catalog(const char *dir, const char *stage, const char *fold
 	below(dir, CATALOG "/data.mdb", own);
 	if (files_exist(own, NULL) && files_make_dir(below(folder, CATALOG, kept), 0750) &&
 	    link(own, below(folder, CATALOG "/data.mdb", kept)) < 0 && errno != EEXIST)
-		return setup_fail("cannot keep the old catalog as %s: %s", kept, err_text(-errno));
+		return fail("cannot keep the old catalog as %s: %s", kept, err_text(-errno));
 	files_remove(dir, CATALOG "/lock.mdb");
 	return files_rename(below(stage, CATALOG "/data.mdb", made), own);
 }
@@ -216,5 +215,5 @@ bool directory_hand_over(const char *dir)
 
 	below(dir, ".", itself); /* it may be a link */
 	return (stat(itself, &owner) == 0 && nftw(itself, hand_over, 8, FTW_PHYS | FTW_MOUNT) == 0) ||
-	       setup_fail("cannot give the files in %s to its owner: %s", dir, err_text(-errno));
+	       fail("cannot give the files in %s to its owner: %s", dir, err_text(-errno));
 }

@@ -71,17 +71,17 @@ static bool show_token(struct rejoin *j)
 	if (memcmp(ca, token.ca, sizeof(ca)) == 0 && keyring_has_valid_cert(&k->ring))
 		return true;
 	if (tls_key_new(&key) < 0)
-		return setup_fail("OpenSSL makes no key");
+		return fail("OpenSSL makes no key");
 	answer = stranger_ask(&token, &key, NULL, j->c.timeout, &refused);
 	good = answer && (ctl_number(answer, "cluster") == j->config.cluster ||
-	                  setup_fail("the token is of another cluster than %s", j->c.config_path));
+	                  fail("the token is of another cluster than %s", j->c.config_path));
 	good = good && (!ctl_number(answer, "project") ||
-	                setup_fail("that token was for a member of a project, and is used up: this machine "
-	                           "needs one from distcloud invite without --project"));
+	                fail("that token was for a member of a project, and is used up: this machine "
+	                     "needs one from distcloud invite without --project"));
 	good = good && (ctl_take_cert(answer, &key, &j->ring) ||
-	                setup_fail("the cluster has sent a certificate that is not this machine's"));
+	                fail("the cluster has sent a certificate that is not this machine's"));
 	good = good &&
-		(keyring_save(&j->ring, KEYRING_ALL, k->dir, why, sizeof(why)) == 0 || setup_fail("%s", why));
+		(keyring_save(&j->ring, KEYRING_ALL, k->dir, why, sizeof(why)) == 0 || fail("%s", why));
 	if (good) {
 		k->ring = j->ring;
 		ask_use_keys(j->c.ask, &k->ring, k->dir);
@@ -127,10 +127,10 @@ static bool ask_cluster(struct rejoin *j)
 	j->restored = ctl_cert_order(&j->c, "restored", NULL);
 	j->status = j->restored ? ctl_get_status(&j->c) : NULL;
 	if (!j->status)
-		return setup_fail("first run distcloud catalog restore and rejoin on one machine. With TLS, "
-		                  "every other one needs a token from distcloud invite there");
+		return fail("first run distcloud catalog restore and rejoin on one machine. With TLS, "
+		            "every other one needs a token from distcloud invite there");
 	return hint_list_decode(admin_get_hex(j->restored, "hints", bytes, sizeof(bytes)), &j->hints) == 0 ||
-	       setup_fail("the leader names no hint servers");
+	       fail("the leader names no hint servers");
 }
 
 /* --- one server --- */
@@ -140,7 +140,7 @@ static bool stop(struct rejoin *j)
 	if (j->name)
 		return service_stop(j->c.config_path, j->name, &j->server);
 	return !files_stay_in_use(j->server.directory) ||
-	       setup_fail("server %" PRIu32 " runs: stop it, and repeat this command", j->server.id);
+	       fail("server %" PRIu32 " runs: stop it, and repeat this command", j->server.id);
 }
 
 static bool start(struct rejoin *j)
@@ -168,7 +168,7 @@ static bool certify(struct rejoin *j)
 	char *dir = mem_printf("%s/" KEYRING_BELOW, j->server.directory), why[CONFIG_PATH_MAX + 128];
 	const bool good = ctl_get_cert(&j->c, &j->server, &j->ring) &&
 	                  (keyring_save(&j->ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 ||
-	                   setup_fail("%s", why));
+	                   fail("%s", why));
 
 	mem_free(dir);
 	if (good)
@@ -192,7 +192,7 @@ static bool prepare(struct rejoin *j)
 		return false;
 	rc = state_dir_write_hints(j->server.directory, &j->hints);
 	if (rc < 0)
-		return setup_fail("cannot write to %s: %s", j->server.directory, err_text(rc));
+		return fail("cannot write to %s: %s", j->server.directory, err_text(rc));
 	return directory_hand_over(j->server.directory);
 }
 
@@ -224,11 +224,11 @@ static bool name_other_voter(struct rejoin *j)
 	if (good)
 		say(j, "gets the lines of hint server %" PRIu32 " in %s", voter->id, ctl_shown(j->file));
 	else
-		(void)setup_fail("%s names no other vote than that of hint server %" PRIu32 ": give it these "
-		                 "lines, and repeat this command\n%s", j->file, j->server.id, lines);
+		fail("%s names no other vote than that of hint server %" PRIu32 ": give it these "
+		     "lines, and repeat this command\n%s", j->file, j->server.id, lines);
 	mem_free(lines);
 	return good && (config_load_server(&j->server, j->file, j->name, 0, why, sizeof(why)) == 0 ||
-	                setup_fail("%s", why));
+	                fail("%s", why));
 }
 
 /* Its catalog is kept, since it may be newer than the restore's source. */
@@ -312,8 +312,8 @@ static bool admit(struct rejoin *j)
 	if (rc == 0)
 		say(j, "took no part in the restore, and is let in now");
 	return rc == 0 || (rc == -EBUSY && knows_hints(j)) ||
-	       (rc == -EBUSY && setup_fail("core server %" PRIu32 " serves the old catalog: stop the old hint "
-	                                   "servers first", j->server.id));
+	       (rc == -EBUSY && fail("core server %" PRIu32 " serves the old catalog: stop the old hint "
+	                             "servers first", j->server.id));
 }
 
 static bool rejoin_server(struct rejoin *j)
@@ -326,9 +326,9 @@ static bool rejoin_server(struct rejoin *j)
 	if (j->server.kind == SERVER_HINT)
 		return rejoin_hint(j);
 	if (core && !files_exist(j->server.directory, "identity"))
-		return setup_fail("%s has no core server: mount its disk. If that is lost, mount a new "
-		                  "one, and run distcloud %s %s", j->server.directory,
-		                  j->name ? "disk replace" : "format", j->name ? j->name : j->file);
+		return fail("%s has no core server: mount its disk. If that is lost, mount a new "
+		            "one, and run distcloud %s %s", j->server.directory,
+		            j->name ? "disk replace" : "format", j->name ? j->name : j->file);
 	if (server_runs(entry))
 		return true;
 	/* A core server needs no restart to ask a hint server that it knows. */
@@ -350,13 +350,13 @@ static bool rejoin_machine(struct rejoin *j)
 	if (j->config.kind) {
 		snprintf(j->file, sizeof(j->file), "%s", j->c.config_path);
 		return (config_load_server(&j->server, j->file, NULL, 0, why, sizeof(why)) == 0 ||
-		        setup_fail("%s", why)) && rejoin_server(j);
+		        fail("%s", why)) && rejoin_server(j);
 	}
 	for (unsigned i = 0; i < j->config.servers; i++) {
 		j->name = j->config.here[i].name;
 		config_find_file(j->c.config_path, j->name, j->file);
 		good &= (config_load_server(&j->server, j->file, j->name, 0, why, sizeof(why)) == 0 ||
-		         setup_fail("%s", why)) && rejoin_server(j);
+		         fail("%s", why)) && rejoin_server(j);
 	}
 	return good;
 }
@@ -364,8 +364,8 @@ static bool rejoin_machine(struct rejoin *j)
 /* It must not get an administrator's certificate, and it has nothing to keep. */
 static bool is_no_member(const struct ctl *c)
 {
-	return !ctl_member_of(c) || setup_fail("this machine belongs to a project: run distcloud leave, and "
-	                                       "join anew with a token from distcloud invite --project");
+	return !ctl_member_of(c) || fail("this machine belongs to a project: run distcloud leave, and "
+	                                 "join anew with a token from distcloud invite --project");
 }
 
 static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)

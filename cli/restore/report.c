@@ -44,7 +44,7 @@ bool restore_report_open(struct restore_report *r, const char *stage, const stru
 	*r = (struct restore_report){.file = fopen(path, "we")};
 	mem_free(path);
 	if (!r->file)
-		return setup_fail("cannot write the report in %s: %s", stage, err_text(-errno));
+		return fail("cannot write the report in %s: %s", stage, err_text(-errno));
 	fprintf(r->file, "# The catalog was restored from %s.\n"
 	        "# Names, owners and modes are as of %s. Directories, links and empty files\n"
 	        "# that were made later are gone, renames are undone, and deleted files may be back.\n"
@@ -88,7 +88,7 @@ bool restore_report_close(struct restore_report *r)
 
 	good = fclose(r->file) == 0 && good;
 	r->file = NULL;
-	return good || setup_fail("cannot write the report: %s", err_text(-errno));
+	return good || fail("cannot write the report: %s", err_text(-errno));
 }
 
 void restore_report_free(struct restore_report *r)

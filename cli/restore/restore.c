@@ -43,7 +43,7 @@ static void say_no_answer(struct ctl *c, server_id_t id, const char *addr, int r
 
 	if (ctl_lacks_verb(reply))
 		why = "it runs an older release; install this one, and restart it";
-	(void)setup_fail("core server %" PRIu32 " at %s: %s", id, addr, ctl_shown(why));
+	fail("core server %" PRIu32 " at %s: %s", id, addr, ctl_shown(why));
 }
 
 /* Only a server that has accepted the connection is waited for. Every question may be repeated. */
@@ -94,9 +94,9 @@ static int check_level(struct ctl *c, server_id_t id, const char *addr)
 	if (rc < 0) {
 		say_no_answer(c, id, addr, rc, reply);
 	} else if (ctl_number(reply, "level_known") < WIRE_LEVEL) {
-		(void)setup_fail("core server %" PRIu32 " at %s runs an older release: it knows level %" PRIu64
-		                 ", and the restored catalog has level %d",
-		                 id, addr, ctl_number(reply, "level_known"), WIRE_LEVEL);
+		fail("core server %" PRIu32 " at %s runs an older release: it knows level %" PRIu64
+		     ", and the restored catalog has level %d", id, addr, ctl_number(reply, "level_known"),
+		     WIRE_LEVEL);
 		rc = -EPROTONOSUPPORT;
 	}
 	json_decref(reply);
@@ -118,7 +118,7 @@ static void on_item(void *ctx, const struct restore_item *item)
 
 static void on_progress(void *ctx UNUSED, uint64_t files)
 {
-	fprintf(stderr, "distcloud: %" PRIu64 " files are compared with the disks\n", files);
+	ctl_warn("%" PRIu64 " files are compared with the disks", files);
 }
 
 /* A server that refuses this command runs all the same. */
@@ -137,8 +137,8 @@ static bool majority_is_silent(struct ctl *c, const struct hint_list *list)
 			answers += e->vote && ask_connected(c->ask, e->id);
 	}
 	return 2 * answers <= votes ||
-	       setup_fail("%u of the %u old votes answer, so the cluster needs no restore: see distcloud "
-	                  "status. If their directories are new or wrong, stop them first", answers, votes);
+	       fail("%u of the %u old votes answer, so the cluster needs no restore: see distcloud "
+	            "status. If their directories are new or wrong, stop them first", answers, votes);
 }
 
 /* The votes as this machine has last heard of them. Core servers refuse too, while they have a session. */
@@ -177,10 +177,10 @@ static bool find_hint(struct run *r)
 	if (r->name)
 		config_find_file(r->c->config_path, r->name, r->file);
 	if (config_load_server(&r->hint, r->file, r->name, SERVER_HINT, why, sizeof(why)) < 0)
-		return setup_fail("%s; a restore runs on the machine of the hint server that is to have the "
-		                  "vote", why);
+		return fail("%s; a restore runs on the machine of the hint server that is to have the "
+		            "vote", why);
 	return !files_stay_in_use(r->hint.directory) ||
-	       setup_fail("hint server %" PRIu32 " runs on this machine: stop it first", r->hint.id);
+	       fail("hint server %" PRIu32 " runs on this machine: stop it first", r->hint.id);
 }
 
 static bool make_stage(struct run *r)
@@ -191,7 +191,7 @@ static bool make_stage(struct run *r)
 		return directory_make_stage(NULL, r->stage);
 	(void)user_confine(r->file, r->name, &r->hint, false);
 	if (state_dir_take(&r->dir, &r->hint, "catalog", true, why, sizeof(why)) < 0)
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	return directory_make_stage(r->hint.directory, r->stage);
 }
 
@@ -211,10 +211,10 @@ static bool make_authority(struct run *r)
 	keyring_machine(name.machine);
 	if (keyring_found(&r->ring, name.cluster, TLS_DEMANDED, clock_wall() / NSEC_SEC) < 0 ||
 	    keyring_issue(&r->ring, name, clock_wall() / NSEC_SEC, &r->ring) < 0)
-		return setup_fail("OpenSSL makes no key or certificate");
+		return fail("OpenSSL makes no key or certificate");
 	r->ring.trust.version = MAX(known->version, copied.version) + TRUST_VERSIONS_SKIPPED;
 	dir = mem_printf("%s/" KEYRING_BELOW, r->stage);
-	good = keyring_save(&r->ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 || setup_fail("%s", why);
+	good = keyring_save(&r->ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 || fail("%s", why);
 	mem_free(dir);
 	return good;
 }
@@ -235,14 +235,14 @@ static bool rewrite(struct run *r)
 	uint64_t noise[2];
 
 	if (getrandom(noise, sizeof(noise), 0) != (ssize_t)sizeof(noise))
-		return setup_fail("the system gives no random numbers");
+		return fail("the system gives no random numbers");
 	order.timeline = noise[0] | 1;
 	order.origin = noise[1] | 1;
 	memcpy(order.voter.addr, r->hint.advertise, sizeof(order.voter.addr));
 	if (!restore_report_open(&r->report, r->stage, &r->source))
 		return false;
 	if (catalog_restore(r->source.catalog, &order, &ops, r, &r->result) < 0)
-		return setup_fail("%s", r->result.why);
+		return fail("%s", r->result.why);
 	return restore_report_close(&r->report);
 }
 

@@ -1,5 +1,6 @@
 #include "cli/rpc/ask.h"
 
+#include "cli/base/fail.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/config/config.h"
@@ -45,7 +46,7 @@ static void send_request(struct ask *a)
 static void set_keys(struct ask *a)
 {
 	if (net_set_keys(a->net, a->ring) < 0)
-		fputs("distcloud: OpenSSL does not take this command's certificate\n", stderr);
+		fail("OpenSSL does not take this command's certificate");
 }
 
 /* So the command, too, remembers that TLS is demanded, and what is revoked. */

@@ -32,26 +32,23 @@ enum ctl_exit ctl_with_cluster(struct ctl *c, unsigned flags,
 	if (rc < 0) {
 		const bool unset = rc == -ENOENT && !c->config_given;
 
-		fprintf(stderr, "distcloud: %s; %s--config names the cluster's file\n", why,
-		        unset ? "if this machine is in no cluster yet, distcloud bootstrap begins one and "
-		                "distcloud join enters one; otherwise " : "");
-		return CTL_FAILED;
+		return fail_with(CTL_FAILED, "%s; %s--config names the cluster's file", why,
+		                 unset ? "if this machine is in no cluster yet, distcloud bootstrap begins one and "
+		                         "distcloud join enters one; otherwise " : "");
 	}
 	for (unsigned i = 0; i < config.doubts; i++)
-		fprintf(stderr, "distcloud: %s\n", config.doubt[i]);
+		ctl_warn("%s", config.doubt[i]);
 	log_init("distcloud", LOG_ERROR);
 	if (!(flags & COMMAND_NO_HINTS))
 		ctl_add_learned_hints(&config, c->config_path);
 	c->config = &config;
 	rc = ask_new(&c->ask, config.cluster, c->config_path, NULL);
-	if (rc < 0) {
-		fprintf(stderr, "distcloud: cannot start: %s\n", err_text(rc));
-		return CTL_FAILED;
-	}
+	if (rc < 0)
+		return fail_with(CTL_FAILED, "cannot start: %s", err_text(rc));
 	ask_use_shortcuts(c->ask, &config);
 	ctl_load_keys(c);
 	if (ctl_member_of(c) && flags & COMMAND_WHOLE_CLUSTER) {
-		fputs("distcloud: " NOT_FOR_MEMBERS "\n", stderr);
+		fail(NOT_FOR_MEMBERS);
 		code = CTL_FAILED;
 	} else {
 		code = run(c, c->arguments[0]);

@@ -56,8 +56,8 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 
 	for (unsigned i = 0; i < config->hints; i++)
 		votes += config->hint[i].vote;
-	fprintf(stderr, "distcloud: the cluster of %s has no leader that answered within %g s:\n",
-	        c->config_path, (double)c->timeout / NSEC_SEC);
+	fail("the cluster of %s has no leader that answered within %g s:", c->config_path,
+	     (double)c->timeout / NSEC_SEC);
 	for (unsigned i = 0; i < config->hints; i++)
 		fprintf(stderr, "  hint server %" PRIu32 " at %s: %s\n", config->hint[i].id,
 		        config->hint[i].addr, verdict(&outcome[i]));
@@ -191,10 +191,9 @@ json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
 	}
 	explain_unknown_verb(refusal);
 	if (!best && refusal)
-		fprintf(stderr, "distcloud: %s\n", ctl_text(refusal, "error"));
+		fail("%s", ctl_text(refusal, "error"));
 	else if (!best)
-		fprintf(stderr, "distcloud: no hint server of %s answers; distcloud status says more\n",
-		        c->config_path);
+		fail("no hint server of %s answers; distcloud status says more", c->config_path);
 	json_decref(refusal);
 	return best;
 }
@@ -207,7 +206,7 @@ struct cluster_status *ctl_get_status(struct ctl *c)
 	if (rc == 0)
 		return status_from_json(status);
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: status: %s\n", ctl_text(status, "error"));
+		fail("status: %s", ctl_text(status, "error"));
 	json_decref(status);
 	return NULL;
 }

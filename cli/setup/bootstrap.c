@@ -21,15 +21,15 @@ static bool create(struct setup *s, struct plan *p, struct keyring *ca)
 	if (!install_prepare(s, NULL, &host))
 		return false;
 	if (getrandom(&noise, sizeof(noise), 0) != (ssize_t)sizeof(noise))
-		return setup_fail("the system gives no random numbers");
+		return fail("the system gives no random numbers");
 	p->number = 1;
 	p->config.cluster = CLUSTER_ID_FIRST + noise % (9 * CLUSTER_ID_FIRST);
 	snprintf(p->config.name, sizeof(p->config.name), "%s",
 	         s->options->name ? s->options->name : "distcloud");
 	if (!plan_machine(p, s->options, &host, why))
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	if (keyring_found(ca, p->config.cluster, TLS_DEMANDED, clock_wall() / NSEC_SEC) < 0)
-		return setup_fail("OpenSSL makes no key or certificate");
+		return fail("OpenSSL makes no key or certificate");
 	setup_say(s, "making cluster %s with the id %" PRIu64 ", and its certificate authority", p->config.name,
 	          p->config.cluster);
 	install_say_plan(s, p);
@@ -51,8 +51,8 @@ static bool begin(struct setup *s)
 
 	if (files_exist(s->path, NULL)) {
 		if (stat(s->mark, &mark) < 0 || mark.st_size != 0)
-			return setup_fail("this machine has a cluster already, in %s: distcloud invite adds "
-			                  "machines to it, and distcloud leave takes this one out", s->path);
+			return fail("this machine has a cluster already, in %s: distcloud invite adds "
+			            "machines to it, and distcloud leave takes this one out", s->path);
 		setup_say(s, "an earlier bootstrap has not finished: going on with %s", s->path);
 		return setup_load(s, s->path);
 	}
@@ -75,7 +75,7 @@ static bool has_ca(struct setup *s)
 		has = cert_mode_of(certs) == TLS_DEMANDED;
 		json_decref(certs);
 		if (!has && clock_boottime() > end)
-			return setup_fail("the catalog has not taken the certificate authority");
+			return fail("the catalog has not taken the certificate authority");
 		if (!has)
 			ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
 	}
@@ -108,10 +108,8 @@ static enum ctl_exit finish(struct setup *s)
 {
 	char token[INVITATIONS][TOKEN_TEXT_BYTES];
 
-	if (!start(s) || !invite_make(&s->ctl, token[0]) || !invite_make(&s->ctl, token[1])) {
-		(void)setup_fail("bootstrap has not finished: repeat it, and it goes on");
-		return CTL_FAILED;
-	}
+	if (!start(s) || !invite_make(&s->ctl, token[0]) || !invite_make(&s->ctl, token[1]))
+		return fail_with(CTL_FAILED, "bootstrap has not finished: repeat it, and it goes on");
 	install_finish(s);
 	setup_say(s,
 	          "all files are lost with this machine until others have joined; distcloud status says more");

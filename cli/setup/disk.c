@@ -13,27 +13,25 @@
 static bool is_member(struct setup *s)
 {
 	if (files_exist(s->leaving, NULL) || files_exist(s->mark, NULL))
-		return setup_fail("bootstrap, join or leave has not finished here: repeat that first");
+		return fail("bootstrap, join or leave has not finished here: repeat that first");
 	if (!files_exist(s->path, NULL))
-		return setup_fail("this machine is in no cluster: there is no %s", s->path);
+		return fail("this machine is in no cluster: there is no %s", s->path);
 	if (!setup_load(s, s->path))
 		return false;
 	if (ctl_member_of(&s->ctl))
-		return setup_fail("this machine only mounts a project, and stores no data");
+		return fail("this machine only mounts a project, and stores no data");
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *server = setup_server(s, i);
 
 		if (!server)
 			return false;
 		if (server->id != s->config.here[i].id || server->cluster != s->config.cluster)
-			return setup_fail("%s/%s.conf configures another server than its line in %s: make them "
-			                  "agree",
-			                  s->dir, s->config.here[i].name, s->path);
+			return fail("%s/%s.conf configures another server than its line in %s: make them "
+			            "agree", s->dir, s->config.here[i].name, s->path);
 	}
 	return s->config.servers > 0 ||
-	       setup_fail("%s has no [machine] with this machine's servers: list them there, as "
-	                  "distcloud(8) shows, or use distcloud format",
-	                  s->path);
+	       fail("%s has no [machine] with this machine's servers: list them there, as "
+	            "distcloud(8) shows, or use distcloud format", s->path);
 }
 
 enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work *w))
@@ -133,9 +131,9 @@ bool disk_write_places(struct setup *s, const struct disk *d)
 	good = text && ((config_parse(parsed, text, own_file ? "" : d->name, file, why, sizeof(why)) == 0 &&
 	                 disk_same_place(parsed->directory, d->server.directory) &&
 	                 disk_same_place(parsed->data_directory, d->server.data_directory)) ||
-	                setup_fail("cannot change %s: %s. Give %s the directory %s and the data_directory %s "
-	                           "there, and repeat this command",
-	                           file, why, d->name, d->server.directory, d->server.data_directory));
+	                fail("cannot change %s: %s. Give %s the directory %s and the data_directory %s "
+	                     "there, and repeat this command", file, why, d->name, d->server.directory,
+	                     d->server.data_directory));
 	good = good && files_replace(file, text) && setup_load(s, s->path);
 	mem_free(text);
 	mem_free(parsed);
@@ -148,9 +146,9 @@ bool disk_write_places(struct setup *s, const struct disk *d)
 bool disk_has_no_move(const struct disk *d)
 {
 	return !files_move_is_unfinished(&d->server) ||
-	       setup_fail("the journal and index of core server %" PRIu32 " are on their way to %s, and "
-	                  "nothing is overwritten: finish that with distcloud disk move-index %s %s",
-	                  d->server.id, d->server.directory, d->name, d->server.directory);
+	       fail("the journal and index of core server %" PRIu32 " are on their way to %s, and "
+	            "nothing is overwritten: finish that with distcloud disk move-index %s %s", d->server.id,
+	            d->server.directory, d->name, d->server.directory);
 }
 
 /* Somebody may have started the server by hand after an interruption. Only a running server writes "hints". */
@@ -177,8 +175,7 @@ bool disk_may_format(const struct disk *d, const char *otherwise)
 	if (begun && (!files_exist(dir, "identity") || files_have_identity(&d->server)))
 		return true;
 	return files_dir_is_empty(dir, one) ||
-	       setup_fail("%s is not empty (%s), and nothing is overwritten: %s", dir, ctl_shown(one),
-	                  otherwise);
+	       fail("%s is not empty (%s), and nothing is overwritten: %s", dir, ctl_shown(one), otherwise);
 }
 
 static const char *place_of_data(const struct config *server)
@@ -299,7 +296,7 @@ bool disk_start(struct disk_work *w)
 	while ((status = ctl_get_status(&s->ctl)) && !is_heard(&s->ctl, &d->server, disk_entry(status, d))) {
 		status_free(status);
 		if (clock_boottime() > end) {
-			(void)setup_fail("the cluster does not hear core server %" PRIu32, d->server.id);
+			fail("the cluster does not hear core server %" PRIu32, d->server.id);
 			service_say_log(s->path, d->name);
 			return false;
 		}

@@ -16,7 +16,7 @@
 bool disk_has_own_place(const struct setup *s, const char *dir, server_id_t own)
 {
 	if (!setup_is_plain_path(dir))
-		return setup_fail("%s: name the disk's directory by %s", ctl_shown(dir), SETUP_PLAIN_PATH);
+		return fail("%s: name the disk's directory by %s", ctl_shown(dir), SETUP_PLAIN_PATH);
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *server = s->config.here[i].id == own ? NULL : setup_server(s, i);
 
@@ -25,14 +25,12 @@ bool disk_has_own_place(const struct setup *s, const char *dir, server_id_t own)
 			const char *place = places[k];
 
 			if (place[0] && (files_within(dir, place) || files_within(place, dir)))
-				return setup_fail("%s overlaps with %s, which %s uses: a disk needs a place of "
-				                  "its own",
-				                  dir, place, s->config.here[i].name);
+				return fail("%s overlaps with %s, which %s uses: a disk needs a place of "
+				            "its own", dir, place, s->config.here[i].name);
 		}
 	}
 	return !files_exist(dir, NULL) || files_exist(dir, ".") ||
-	       setup_fail("%s is no directory: make a file system on the disk, mount it, and name that place",
-	                  dir);
+	       fail("%s is no directory: make a file system on the disk, mount it, and name that place", dir);
 }
 
 static bool id_is_taken(const struct disk_work *w, server_id_t id)
@@ -92,7 +90,7 @@ static char *text_with(const struct setup *s, const char *name, server_id_t id, 
 		mem_free(section);
 	}
 	if (!text || config_parse(server, text, name, s->path, why, sizeof(why)) < 0) {
-		(void)setup_fail("the disk cannot be added to the configuration: %s", why);
+		fail("the disk cannot be added to the configuration: %s", why);
 		mem_free(text);
 		text = NULL;
 	}
@@ -113,7 +111,7 @@ static bool choose_new(struct disk_work *w, const char *dir, const char *data)
 		return false;
 	do {
 		if (++number > NUMBERS)
-			return setup_fail("no port from %d on is free for another core server", PLAN_CORE_PORT);
+			return fail("no port from %d on is free for another core server", PLAN_CORE_PORT);
 		snprintf(d->name, sizeof(d->name), "core%.0u", number > 1 ? number : 0);
 	} while (!name_is_free(w->s, number, d->name));
 	d->is_new = true;
@@ -130,21 +128,20 @@ bool disk_choose(struct disk_work *w, const char *dir)
 	if (!(dir[0] == '/' && disk_find(w->s, dir, &w->disk)) && !choose_new(w, dir, data))
 		return false;
 	if (data && (!disk_same_place(data, d->server.data_directory) || disk_same_place(data, dir)))
-		return setup_fail("%s is core server %" PRIu32 " already: each slow disk needs a directory of "
-		                  "its own on the SSD. distcloud disk move-index gives an SSD to a server that "
-		                  "exists",
-		                  disk_places(d), d->server.id);
+		return fail("%s is core server %" PRIu32 " already: each slow disk needs a directory of "
+		            "its own on the SSD. distcloud disk move-index gives an SSD to a server that "
+		            "exists", disk_places(d), d->server.id);
 	if (!d->is_new && !disk_has_no_move(d))
 		return false;
 	if (!d->is_new && disk_is_formatted(d))
 		return true;
 	if (disk_entry(w->status, d))
-		return setup_fail("%s belongs to core server %" PRIu32 ", whose data is not there: mount its "
-		                  "disk. If that is lost, run distcloud disk replace %s",
-		                  files_have_identity(&d->server) && d->server.data_directory[0]
-		                          ? d->server.data_directory
-		                          : d->server.directory,
-		                  d->server.id, d->name);
+		return fail("%s belongs to core server %" PRIu32 ", whose data is not there: mount its "
+		            "disk. If that is lost, run distcloud disk replace %s",
+		            files_have_identity(&d->server) && d->server.data_directory[0]
+		                    ? d->server.data_directory
+		                    : d->server.directory,
+		            d->server.id, d->name);
 	return disk_may_format(d, "empty it, or name another directory") &&
 	       (!d->is_new || slow_disk_judge_ssd(w->s, w->status, &d->server, w->old.server.id));
 }
@@ -206,7 +203,7 @@ static bool others_reach_it(struct disk_work *w)
 	setup_undivert(out);
 	network_plan_fini(&p);
 	mem_free(others.at);
-	return good || setup_fail("nothing is changed: mend that, and repeat this command");
+	return good || fail("nothing is changed: mend that, and repeat this command");
 }
 
 static bool add_line(struct disk_work *w)
@@ -242,10 +239,10 @@ bool disk_add(struct disk_work *w, bool rebuilds)
 		return false;
 	if (disk_format(w, rebuilds))
 		return (disk_start(w) && disk_takes_replicas(w)) ||
-		       setup_fail("the disk is not in use yet: repeat this command, and it goes on");
+		       fail("the disk is not in use yet: repeat this command, and it goes on");
 	if (is_new && !disk_is_formatted(&w->disk) && files_erase_server(&w->disk.server) &&
 	    disk_remove_line(w->s, &w->disk))
-		(void)setup_fail("the disk is not added");
+		fail("the disk is not added");
 	return false;
 }
 

@@ -14,9 +14,9 @@
 static bool is_stopped(const struct disk *d)
 {
 	return !files_stay_in_use(d->server.data_directory) ||
-	       setup_fail("core server %" PRIu32 " runs, and nothing is changed. Once distcloud server "
-	                  "ok-to-stop %" PRIu32 " says yes, stop distcloud@%s, and repeat this command",
-	                  d->server.id, d->server.id, d->name);
+	       fail("core server %" PRIu32 " runs, and nothing is changed. Once distcloud server "
+	            "ok-to-stop %" PRIu32 " says yes, stop distcloud@%s, and repeat this command",
+	            d->server.id, d->server.id, d->name);
 }
 
 static bool fits(const struct disk *d, uint64_t *bytes)
@@ -24,13 +24,13 @@ static bool fits(const struct disk *d, uint64_t *bytes)
 	const char *from = d->server.data_directory;
 	struct hardware_disk *found = mem_new(sizeof(*found));
 	bool good = hardware_measure(&d->server, false, found) ||
-	            setup_fail("cannot use %s: %s", d->server.directory, err_text(-errno));
+	            fail("cannot use %s: %s", d->server.directory, err_text(-errno));
 
 	*bytes = files_bytes(from, "index") + files_bytes(from, "journal") + files_bytes(from, "backups");
 	if (good && found->index.free < *bytes + SPARE_BYTES)
-		good = setup_fail("nothing is changed: the journal and index need %s, and %s has %s free",
-		                  ctl_size_text(*bytes + SPARE_BYTES), d->server.directory,
-		                  ctl_size_text(found->index.free));
+		good = fail("nothing is changed: the journal and index need %s, and %s has %s free",
+		            ctl_size_text(*bytes + SPARE_BYTES), d->server.directory,
+		            ctl_size_text(found->index.free));
 	mem_free(found);
 	return good;
 }
@@ -53,10 +53,9 @@ static bool is_on_ssd(const struct disk *d)
 	const char *dir = d->server.directory, *data = d->server.data_directory;
 
 	if (files_share_device(dir, data) && !mounts_is_mount_point(dir))
-		return setup_fail(
-			"nothing is changed, since %s is on the file system of %s: mount the SSD, and "
-			"repeat this command",
-			dir, data);
+		return fail("nothing is changed, since %s is on the file system of %s: mount the SSD, and "
+		            "repeat this command",
+		            dir, data);
 	return files_exist(dir, DATA_DIR_MOVING) || slow_disk_has_ssd(dir);
 }
 
@@ -70,25 +69,23 @@ static bool may_begin(struct disk_work *w, const char *dir, uint64_t *bytes)
 	undo_places(&w->old);
 	if (old->server.data_directory[0])
 		return disk_has_no_move(old) &&
-		       setup_fail("core server %" PRIu32
-		                  " has its journal and index in %s already. For another "
-		                  "SSD, see how-to/move-an-index.md",
-		                  old->server.id, data);
+		       fail("core server %" PRIu32 " has its journal and index in %s already. For another "
+		            "SSD, see how-to/move-an-index.md",
+		            old->server.id, data);
 	if (!slow_disk_has_level(w->status) || !disk_has_own_place(w->s, dir, 0) ||
 	    !mounts_have_both(dir, data))
 		return false;
 	if (!disk_is_formatted(old))
-		return setup_fail("%s does not have the data of core server %" PRIu32 ": mount its disk", data,
-		                  old->server.id);
+		return fail("%s does not have the data of core server %" PRIu32 ": mount its disk", data,
+		            old->server.id);
 	snprintf(w->disk.server.directory, CONFIG_PATH_MAX, "%s", dir);
 	memcpy(w->disk.server.data_directory, data, CONFIG_PATH_MAX);
 	if (!is_on_ssd(d))
 		return false;
 	if (!files_dir_is_empty(dir, one))
-		return setup_fail(
-			"%s is not empty (%s), and nothing is overwritten: name a directory of its own "
-			"on the SSD",
-			dir, ctl_shown(one));
+		return fail("%s is not empty (%s), and nothing is overwritten: name a directory of its own "
+		            "on the SSD",
+		            dir, ctl_shown(one));
 	return is_stopped(d) && fits(d, bytes) && slow_disk_judge_ssd(w->s, w->status, &d->server, 0);
 }
 
@@ -99,9 +96,9 @@ static bool may_leave_old(struct disk_work *w)
 
 	return (slow_disk_has_level(w->status) && disk_has_own_place(w->s, d->server.directory, d->server.id) &&
 	        is_on_ssd(d) && slow_disk_judge_ssd(w->s, w->status, &d->server, 0)) ||
-	       setup_fail("core server %" PRIu32 " is still whole in %s. To run it as before, make that its "
-	                  "directory again, and take data_directory out of its configuration",
-	                  d->server.id, d->server.data_directory);
+	       fail("core server %" PRIu32 " is still whole in %s. To run it as before, make that its "
+	            "directory again, and take data_directory out of its configuration",
+	            d->server.id, d->server.data_directory);
 }
 
 static bool may_go_on(struct disk_work *w)
@@ -116,9 +113,9 @@ static bool may_go_on(struct disk_work *w)
 	if (files_move_is_unfinished(&d->server))
 		return is_stopped(d);
 	return disk_is_formatted(d) ||
-	       setup_fail("core server %" PRIu32 " has its journal and index in %s already, but one of its two "
-	                  "disks is missing: see distcloud check",
-	                  d->server.id, d->server.directory);
+	       fail("core server %" PRIu32 " has its journal and index in %s already, but one of its two "
+	            "disks is missing: see distcloud check",
+	            d->server.id, d->server.directory);
 }
 
 static bool move(struct disk_work *w, bool begun)
@@ -167,10 +164,8 @@ static enum ctl_exit move_index(struct disk_work *w)
 		disk_warn_of_mount(w, d);
 	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
-	if (!move(w, begun) || !disk_start(w)) {
-		(void)setup_fail("disk move-index has not finished: repeat it, and it goes on");
-		return CTL_FAILED;
-	}
+	if (!move(w, begun) || !disk_start(w))
+		return fail_with(CTL_FAILED, "disk move-index has not finished: repeat it, and it goes on");
 	setup_say(s, "core server %" PRIu32 " runs, with its journal and index in %s", d->server.id,
 	          d->server.directory);
 	return setup_end(s, CTL_OK, true, NULL);

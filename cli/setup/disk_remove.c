@@ -9,20 +9,18 @@ static enum ctl_exit take_out(struct disk_work *w)
 
 	if (!disk_find_old(w, s->ctl.arguments[0], ", or it is removed already"))
 		return CTL_FAILED;
-	if (s->config.servers == 1) {
-		(void)setup_fail("this machine has no other server, so take all of it out: distcloud leave");
-		return CTL_FAILED;
-	}
+	if (s->config.servers == 1)
+		return fail_with(CTL_FAILED,
+		                 "this machine has no other server, so take all of it out: distcloud leave");
 	setup_say(s, "core server %" PRIu32 " on %s, the service distcloud@%s, is removed:", old->server.id,
 	          disk_places(old), old->name);
 	setup_say(s, "  its replicas move to other core servers");
 	setup_say(s, "  then it is stopped, and taken out of the cluster and of %s", s->path);
 	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
-	if (!disk_retire_old(w, false, &hangs)) {
-		(void)setup_fail("the disk is not removed yet: repeat this command, and it goes on");
-		return CTL_FAILED;
-	}
+	if (!disk_retire_old(w, false, &hangs))
+		return fail_with(CTL_FAILED,
+		                 "the disk is not removed yet: repeat this command, and it goes on");
 	disk_say_retired(w, "removed", hangs);
 	return setup_end(s, CTL_OK, true, NULL);
 }

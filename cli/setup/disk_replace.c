@@ -193,11 +193,10 @@ static bool has_no_last_commits(struct disk_work *w, const struct replacements *
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
 	else if (n > 0)
-		return setup_fail(
-			"nothing is changed, since only the old disk may have the last commits of %" PRIu64
-			" %s with local durability. Mount it again and start its server, which loses "
-			"nothing. If it is lost for good, run distcloud durability takeover PATH first",
-			n, n == 1 ? "file" : "files");
+		return fail("nothing is changed, since only the old disk may have the last commits of %" PRIu64
+		            " %s with local durability. Mount it again and start its server, which loses "
+		            "nothing. If it is lost for good, run distcloud durability takeover PATH first", n,
+		            n == 1 ? "file" : "files");
 	return true;
 }
 
@@ -214,11 +213,10 @@ static bool may_give_up_old(struct disk_work *w, const struct replacements *all)
 	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: the old disk may have the last copy of some data: %s", risk);
 	else if (risk)
-		(void)setup_fail("nothing is changed, since the old disk may have the last copy of some data: "
-		                 "%s. Mend that first, or mount the old disk again and name another directory "
-		                 "for the new one. If the old disk is lost for good, repeat the command with "
-		                 "--accept-loss",
-		                 risk);
+		fail("nothing is changed, since the old disk may have the last copy of some data: "
+		     "%s. Mend that first, or mount the old disk again and name another directory "
+		     "for the new one. If the old disk is lost for good, repeat the command with "
+		     "--accept-loss", risk);
 	mem_free(risk);
 	return !risk || ctl_has(&w->s->ctl, &option_accept_loss);
 }
@@ -269,10 +267,8 @@ static enum ctl_exit watch_rebuild(struct disk_work *w, const struct replacement
 	       (problem = data_problem(status, all, &foreign))) {
 		alone_until = foreign ? alone_until : clock_boottime();
 		if (clock_boottime() > alone_until + s->ctl.timeout) {
-			(void)setup_fail(
-				"the new disk is in use, and the cluster rebuilds what it can, but: %s; "
-				"see distcloud status",
-				problem->text);
+			fail("the new disk is in use, and the cluster rebuilds what it can, but: %s; "
+			     "see distcloud status", problem->text);
 			status_free(status);
 			return CTL_DEGRADED;
 		}
@@ -303,14 +299,14 @@ static bool is_incomplete(const struct disk *d)
 	const struct config *server = &d->server;
 
 	if (files_have_whole_server(server))
-		return setup_fail("%s has both the index and the data of core server %" PRIu32 ", and nothing "
-		                  "is overwritten. Give %s that directory and no data_directory, " SEE_REMOUNT,
-		                  server->directory, server->id, d->name);
+		return fail("%s has both the index and the data of core server %" PRIu32 ", and nothing "
+		            "is overwritten. Give %s that directory and no data_directory, " SEE_REMOUNT,
+		            server->directory, server->id, d->name);
 	if (disk_is_formatted(d) && !files_are_of_two_stores(server))
-		return setup_fail("%s has the index of core server %" PRIu32 " and %s its data, so it needs no "
-		                  "rebuild, and nothing is overwritten. Give %s these as directory and "
-		                  "data_directory, " SEE_REMOUNT,
-		                  server->directory, server->id, server->data_directory, d->name);
+		return fail("%s has the index of core server %" PRIu32 " and %s its data, so it needs no "
+		            "rebuild, and nothing is overwritten. Give %s these as directory and "
+		            "data_directory, " SEE_REMOUNT, server->directory, server->id,
+		            server->data_directory, d->name);
 	return true;
 }
 
@@ -328,8 +324,8 @@ static bool may_format_both(const struct disk *d)
 	return slow_disk_is_mounted(dir, data) &&
 	       (files_have_data_identity(&d->server) || slow_disk_is_empty(data)) &&
 	       (files_have_identity(&d->server) || files_dir_is_empty(dir, one) ||
-	        setup_fail("%s is not empty (%s), and nothing is overwritten: mount an empty SSD there", dir,
-	                   ctl_shown(one)));
+	        fail("%s is not empty (%s), and nothing is overwritten: mount an empty SSD there", dir,
+	             ctl_shown(one)));
 }
 
 static bool may_replace(struct disk_work *w, const struct replacement *r)
@@ -341,18 +337,16 @@ static bool may_replace(struct disk_work *w, const struct replacement *r)
 	if (r->earlier)
 		return true;
 	if (disk_is_formatted(&r->old) && r->old.server.data_directory[0])
-		return setup_fail(
-			"%s has the index of core server %" PRIu32 " and %s its data, and nothing is "
-			"overwritten. Run distcloud disk replace %s DIRECTORY --data-on DIRECTORY with "
-			"two other places. Or stop distcloud@%s, mount the new disk in the place of "
-			"the bad one, and repeat the command",
-			r->old.server.directory, d->server.id, r->old.server.data_directory, d->name, d->name);
+		return fail("%s has the index of core server %" PRIu32 " and %s its data, and nothing is "
+		            "overwritten. Run distcloud disk replace %s DIRECTORY --data-on DIRECTORY with "
+		            "two other places. Or stop distcloud@%s, mount the new disk in the place of "
+		            "the bad one, and repeat the command", r->old.server.directory, d->server.id,
+		            r->old.server.data_directory, d->name, d->name);
 	if (disk_is_formatted(&r->old))
-		return setup_fail(
-			"%s has the data of core server %" PRIu32 ", and nothing is overwritten. Mount "
-			"the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
-			"distcloud@%s, mount the new disk in this place, and repeat the command",
-			r->old.server.directory, d->server.id, d->name, d->name);
+		return fail("%s has the data of core server %" PRIu32 ", and nothing is overwritten. Mount "
+		            "the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
+		            "distcloud@%s, mount the new disk in this place, and repeat the command",
+		            r->old.server.directory, d->server.id, d->name, d->name);
 	if (!d->server.data_directory[0])
 		return disk_may_format(d, "mount an empty disk there");
 	return slow_disk_has_level(w->status) && is_incomplete(d) && may_format_both(d) &&
@@ -426,13 +420,11 @@ static bool end_all(struct disk_work *w, const struct replacements *all)
 
 		work_on(w, r);
 		if (!r->earlier && !end_old(w))
-			return setup_fail(
-				"nothing is formatted, since core server %" PRIu32 " hangs on its old "
-				"disk and cannot be ended. Mount the new disk on another directory, and "
-				"run distcloud disk replace %s DIRECTORY%s. Or reboot this machine, and "
-				"repeat the command",
-				d->server.id, d->name,
-				d->server.data_directory[0] ? " --data-on DIRECTORY" : "");
+			return fail("nothing is formatted, since core server %" PRIu32 " hangs on its old "
+			            "disk and cannot be ended. Mount the new disk on another directory, and "
+			            "run distcloud disk replace %s DIRECTORY%s. Or reboot this machine, and "
+			            "repeat the command", d->server.id, d->name,
+			            d->server.data_directory[0] ? " --data-on DIRECTORY" : "");
 	}
 	return true;
 }
@@ -472,7 +464,7 @@ static enum ctl_exit in_place(struct disk_work *w, const struct replacements *al
 		code = watch_rebuild(w, all);
 	}
 	if (code == CTL_FAILED) {
-		(void)setup_fail(REPEAT);
+		fail(REPEAT);
 		return code;
 	}
 	for (const struct replacement *r = all->at; code == CTL_OK && r < all->at + all->n; r++) {
@@ -556,10 +548,8 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 		return CTL_DEGRADED;
 	if (!disk_is_in_use(w) && !disk_add(w, true))
 		return CTL_FAILED;
-	if (!disk_retire_old(w, costs_nothing(w, disk_entry(w->status, old)), &hangs)) {
-		(void)setup_fail(REPEAT);
-		return CTL_FAILED;
-	}
+	if (!disk_retire_old(w, costs_nothing(w, disk_entry(w->status, old)), &hangs))
+		return fail_with(CTL_FAILED, REPEAT);
 	files_remove(w->disk.server.directory, DISK_REBUILDING);
 	disk_say_retired(w, "replaced", hangs);
 	install_say_without_systemd(s);
@@ -572,9 +562,8 @@ bool disk_find_old(struct disk_work *w, const char *which, const char *or_else)
 
 	if (disk_find(w->s, which, &w->old))
 		return true;
-	(void)setup_fail("this machine has no disk %s%s. Run the command on the disk's machine, with a "
-	                 "core server's name, id or directory. Here are:",
-	                 ctl_shown(which), or_else);
+	fail("this machine has no disk %s%s. Run the command on the disk's machine, with a "
+	     "core server's name, id or directory. Here are:", ctl_shown(which), or_else);
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
 		if (here->kind == SERVER_CORE && disk_find(w->s, here->name, &w->old))
 			fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, disk_places(&w->old));
@@ -634,14 +623,12 @@ static enum ctl_exit replace_one(struct disk_work *w, struct replacements *all)
 		return CTL_FAILED;
 	if (dir && !is_place_of(&w->old, dir) && !is_place_of(&w->old, data))
 		return in_other_place(w, dir);
-	if (dir && !data && !disk_same_place(dir, w->old.server.directory)) {
-		(void)setup_fail("nothing is changed: %s is the data_directory of core server %" PRIu32 ", and "
+	if (dir && !data && !disk_same_place(dir, w->old.server.directory))
+		return fail_with(CTL_FAILED,
+		                 "nothing is changed: %s is the data_directory of core server %" PRIu32 ", and "
 		                 "cannot take its index too. To rebuild it in its two places, run distcloud "
 		                 "disk replace %s. For a server without an SSD, mount an empty disk on another "
-		                 "directory, and name that",
-		                 dir, w->old.server.id, w->old.name);
-		return CTL_FAILED;
-	}
+		                 "directory, and name that", dir, w->old.server.id, w->old.name);
 	r->old = r->disk = w->old;
 	all->n = 1;
 	return !data || choose_places(w, &r->disk, dir, data) ? in_place(w, all) : CTL_FAILED;
@@ -657,15 +644,14 @@ static enum ctl_exit replace(struct disk_work *w)
 	    !find_behind_ssd(w->s, c->arguments[0], &all))
 		code = replace_one(w, &all);
 	else if (all.n > 0 && !mounts_is_mount_point(c->arguments[0]))
-		(void)setup_fail("nothing is changed, since no SSD is mounted on %s: mount it, and repeat this "
-		                 "command. If that is no mount point, name the servers one by one",
-		                 ctl_shown(c->arguments[0]));
+		fail("nothing is changed, since no SSD is mounted on %s: mount it, and repeat this "
+		     "command. If that is no mount point, name the servers one by one",
+		     ctl_shown(c->arguments[0]));
 	else if (all.n > 0)
 		code = in_place(w, &all);
 	else
-		(void)setup_fail("all servers behind %s have their index and their data, and nothing is "
-		                 "overwritten. For a new SSD, see how-to/replace-a-disk.md",
-		                 ctl_shown(c->arguments[0]));
+		fail("all servers behind %s have their index and their data, and nothing is "
+		     "overwritten. For a new SSD, see how-to/replace-a-disk.md", ctl_shown(c->arguments[0]));
 	mem_free(all.at);
 	return code;
 }

@@ -18,8 +18,8 @@ bool install_never_ran(const struct setup *s)
 		const struct config *server = setup_server(s, i);
 
 		if (server && files_exist(server->directory, "hints")) /* only a running server writes that */
-			return setup_fail("a server has run on %s, so it may have data: rename %s to %s, or "
-			                  "delete it", server->directory, s->draft, s->path);
+			return fail("a server has run on %s, so it may have data: rename %s to %s, or "
+			            "delete it", server->directory, s->draft, s->path);
 	}
 	return true;
 }
@@ -42,8 +42,8 @@ static bool is_empty(const char *dir, const char *instead)
 	char one[256];
 
 	return files_dir_is_empty(dir, one) ||
-	       setup_fail("%s is not empty (%s), and nothing is overwritten: empty it%s", dir, ctl_shown(one),
-	                  instead);
+	       fail("%s is not empty (%s), and nothing is overwritten: empty it%s", dir, ctl_shown(one),
+	            instead);
 }
 
 /* Such a file would count instead of [machine]. */
@@ -53,7 +53,7 @@ static bool has_no_file(const struct setup *s, const char *kind, unsigned number
 
 	snprintf(name, sizeof(name), "%s%.0u.conf", kind, number > 1 ? number : 0);
 	return !files_exist(s->dir, name) ||
-	       setup_fail("%s/%s configures a server already: remove it if that is gone", s->dir, name);
+	       fail("%s/%s configures a server already: remove it if that is gone", s->dir, name);
 }
 
 static bool ports_are_free(const struct host *h, const struct setup_options *o)
@@ -72,8 +72,7 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 	const struct setup_options *o = s->options;
 
 	if (files_exist(s->leaving, NULL))
-		return setup_fail(
-			"this machine has begun to leave a cluster: finish that with distcloud leave");
+		return fail("this machine has begun to leave a cluster: finish that with distcloud leave");
 	if (!undo_draft(s) || !has_no_file(s, "hint", 1) || !has_no_file(s, "access", 1))
 		return false;
 	for (unsigned i = 0; i < o->disks; i++)
@@ -83,7 +82,7 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 		                       !slow_disk_is_empty(o->data_on[i]))))
 			return false;
 	if (o->mount && !files_exist("/dev/fuse", NULL))
-		return setup_fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
+		return fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
 	if (!is_empty(SETUP_STATE_DIR "/hint", "") || !is_empty(SETUP_STATE_DIR "/access", "") ||
 	    (o->mount && !is_empty(o->mount, ", or name another one with --mount")) ||
 	    !host_find(o->address, towards, out))
@@ -99,7 +98,7 @@ bool install_draft(struct setup *s, const struct plan *p)
 {
 	char *text = plan_text(p), why[512];
 	const bool good = (config_parse(&s->config, text, "", s->draft, why, sizeof(why)) == 0 ||
-	                   setup_fail("%s", why)) &&
+	                   fail("%s", why)) &&
 	                  files_write(s->draft, text, strlen(text), 0644) && setup_load(s, s->draft);
 
 	mem_free(text);
@@ -166,9 +165,9 @@ bool install_certify(struct setup *s, const struct config *server, const struct 
 	if (server->project)
 		*ring = s->member;
 	good = ca ? keyring_issue(ca, name, clock_wall() / NSEC_SEC, ring) == 0 ||
-	                    setup_fail("OpenSSL makes no certificate")
+	                    fail("OpenSSL makes no certificate")
 	          : server->project || ctl_get_cert(&s->ctl, server, ring);
-	good = good && (keyring_save(ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 || setup_fail("%s", why));
+	good = good && (keyring_save(ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 || fail("%s", why));
 	mem_free(dir);
 	mem_free(ring);
 	return good;
@@ -229,8 +228,8 @@ struct cluster_status *install_wait(struct setup *s)
 	while ((status = ctl_get_status(&s->ctl)) && (missing = first_missing(&s->config, status))) {
 		status_free(status);
 		if (clock_boottime() > end) {
-			(void)setup_fail("the cluster does not hear %s server %" PRIu32,
-			                 config_kind_name(missing->kind), missing->id);
+			fail("the cluster does not hear %s server %" PRIu32, config_kind_name(missing->kind),
+			     missing->id);
 			service_say_log(s->path, missing->name);
 			return NULL;
 		}

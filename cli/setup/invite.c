@@ -36,7 +36,7 @@ static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], 
 	size_t i;
 
 	if (getrandom(t.secret, sizeof(t.secret), 0) != (ssize_t)sizeof(t.secret))
-		return setup_fail("the system gives no random numbers");
+		return fail("the system gives no random numbers");
 	token_hash(t.secret, hash);
 	args = json_pack("{s:I}", "valid_ms", (json_int_t)(valid / NSEC_MSEC));
 	admin_put_hex(args, "hash", hash, sizeof(hash));

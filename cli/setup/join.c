@@ -55,12 +55,12 @@ enum ctl_exit join_read_token(char *const *words, struct token *out)
 	if (rc == 0)
 		return CTL_OK;
 	if (words[1])
-		(void)setup_fail("an argument too many, or the token is mistyped; see distcloud join --help");
+		fail("an argument too many, or the token is mistyped; see distcloud join --help");
 	else if (rc == -EINVAL)
-		(void)setup_fail("that is no token: distcloud invite prints one on any machine of the cluster");
+		fail("that is no token: distcloud invite prints one on any machine of the cluster");
 	else
-		(void)setup_fail("the token is mistyped or cut short: copy all of it, and put it in quotes if "
-		                 "mail has broken it into lines");
+		fail("the token is mistyped or cut short: copy all of it, and put it in quotes if "
+		     "mail has broken it into lines");
 	return words[1] ? CTL_USAGE : CTL_FAILED;
 }
 
@@ -76,7 +76,7 @@ static bool find_key(const struct setup *s, struct tls_key *out)
 	if (tls_key_of_secret((struct span){secret, (uint32_t)len}, out) == 0)
 		return true;
 	return tls_key_new(out) == 0 ? files_write(s->mark, out->secret, TLS_KEY_BYTES, 0600)
-	                             : setup_fail("OpenSSL makes no key");
+	                             : fail("OpenSSL makes no key");
 }
 
 /* --- what the cluster answers --- */
@@ -125,9 +125,9 @@ static bool take_cert(struct setup *s, const json_t *answer, const struct tls_ke
 	memset(&k->ring, 0, sizeof(k->ring));
 	if (!ctl_take_cert(answer, key, &k->ring) ||
 	    (ctl_member_of(&s->ctl) && !ctl_take_cert(json_object_get(answer, "access"), key, &s->member)))
-		return setup_fail("the cluster has sent a certificate that is not this machine's");
+		return fail("the cluster has sent a certificate that is not this machine's");
 	if (keyring_save(&k->ring, KEYRING_ALL, k->dir, why, sizeof(why)) < 0)
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	ask_use_keys(s->ctl.ask, &k->ring, k->dir);
 	return true;
 }
@@ -154,7 +154,7 @@ static bool make_plan(struct setup *s, struct joining *j)
 		return false;
 	j->key_is_new = false;
 	take_cluster(answer, &j->host, &j->plan);
-	good = (plan_machine(&j->plan, s->options, &j->host, why) || setup_fail("%s", why)) &&
+	good = (plan_machine(&j->plan, s->options, &j->host, why) || fail("%s", why)) &&
 	       install_draft(s, &j->plan) && take_cert(s, answer, &j->key);
 	json_decref(answer);
 	return good;
@@ -181,7 +181,7 @@ static int add_site(struct setup *s, const struct plan *p, bool last)
 	const int rc = p->new_site ? ctl_ask_leader(&s->ctl, "site-add", args, &reply) : 0;
 
 	if (rc == -EREMOTEIO && last)
-		(void)setup_fail("the site cannot be added: %s", ctl_text(reply, "error"));
+		fail("the site cannot be added: %s", ctl_text(reply, "error"));
 	json_decref(reply);
 	json_decref(args);
 	return rc;
@@ -293,9 +293,9 @@ static bool is_same_cluster(const struct setup *s, const struct token *t)
 
 	tls_fingerprint(&s->ctl.keys->ring.trust.ca, own);
 	return memcmp(own, t->ca, sizeof(own)) == 0 ||
-	       setup_fail("%s belongs to another cluster: take this machine out of that with distcloud leave, "
-	                  "which also undoes a bootstrap. If that cluster is gone, stop this machine's "
-	                  "servers, empty their directories, and remove the file", s->path);
+	       fail("%s belongs to another cluster: take this machine out of that with distcloud leave, "
+	            "which also undoes a bootstrap. If that cluster is gone, stop this machine's "
+	            "servers, empty their directories, and remove the file", s->path);
 }
 
 /* A machine whose servers run needs no leader to know that. */
@@ -327,9 +327,9 @@ static bool is_not_shut_out(struct setup *s)
 		rc = ask(s->ctl.ask, h->id, h->addr, h->id, "stats", NULL, NSEC_SEC, &reply);
 		json_decref(reply);
 		if (rc == -EPERM && ask_reason(s->ctl.ask) == HELLO_NO_REVOKED)
-			return setup_fail("this machine is configured for that cluster, which has revoked its "
-			                  "certificate, and the token is not used. If the machine was removed, "
-			                  "empty it first: see the end of how-to/replace-a-machine.md");
+			return fail("this machine is configured for that cluster, which has revoked its "
+			            "certificate, and the token is not used. If the machine was removed, "
+			            "empty it first: see the end of how-to/replace-a-machine.md");
 	}
 	return true;
 }
@@ -365,8 +365,8 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	if (code == CTL_OK)
 		return setup_end(s, code, true, NULL);
 	if (files_exist(s->path, NULL) || files_exist(s->draft, NULL))
-		(void)setup_fail("join has not finished: repeat it with the same token, or undo it with "
-		                 "distcloud leave");
+		fail("join has not finished: repeat it with the same token, or undo it with "
+		     "distcloud leave");
 	return code;
 }
 

@@ -51,9 +51,8 @@ static bool files_agree(const struct setup *s)
 			return false;
 		if (server->id != here->id || server->kind != here->kind ||
 		    server->cluster != s->config.cluster)
-			return setup_fail("%s/%s.conf configures another server than the line %s of %s: "
-			                  "make them agree", s->dir, here->name, here->name,
-			                  s->ctl.config_path);
+			return fail("%s/%s.conf configures another server than the line %s of %s: "
+			            "make them agree", s->dir, here->name, here->name, s->ctl.config_path);
 	}
 	return true;
 }
@@ -65,14 +64,14 @@ static bool mount_is_unused(const struct config *server)
 	int fd, pid;
 
 	if (umount2(server->mount, MNT_EXPIRE) < 0 && errno == EBUSY)
-		return setup_fail("programs use %s, and would lose their files: move virtual machines away "
-		                  "first; fuser -vm %s lists them", server->mount, server->mount);
+		return fail("programs use %s, and would lose their files: move virtual machines away "
+		            "first; fuser -vm %s lists them", server->mount, server->mount);
 	fd = open(server->mount, O_PATH | O_CLOEXEC);
 	if (fd >= 0)
 		close(fd);
 	pid = files_in_use(server->directory) ? files_opened_by(server->mount) : 0;
-	return !pid || setup_fail("process %d has a file of %s open, and would lose it: move virtual machines "
-	                          "away first", pid, server->mount);
+	return !pid || fail("process %d has a file of %s open, and would lose it: move virtual machines "
+	                    "away first", pid, server->mount);
 }
 
 static bool has_no_clients(struct setup *s, const struct config *server, const char *name,
@@ -85,16 +84,16 @@ static bool has_no_clients(struct setup *s, const struct config *server, const c
 
 	json_decref(stats);
 	if (rc < 0)
-		return setup_fail("access server %" PRIu32 " does not say whether it has %s clients: move "
-		                  "them away, and stop distcloud@%s", server->id, front->protocol, name);
+		return fail("access server %" PRIu32 " does not say whether it has %s clients: move "
+		            "them away, and stop distcloud@%s", server->id, front->protocol, name);
 	if (n == 0)
 		return true;
 	if (strcmp(front->key, "nfs") != 0)
-		return setup_fail("access server %" PRIu32 " has %" PRIu64 " %s connection%s: disconnect its "
-		                  "clients first", server->id, n, front->protocol, n == 1 ? "" : "s");
-	return setup_fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
-	                  "clients first; if they use a floating IP, stop distcloud@%s, and another server "
-	                  "takes them over", server->id, n, n == 1 ? "" : "s", name);
+		return fail("access server %" PRIu32 " has %" PRIu64 " %s connection%s: disconnect its "
+		            "clients first", server->id, n, front->protocol, n == 1 ? "" : "s");
+	return fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
+	            "clients first; if they use a floating IP, stop distcloud@%s, and another server "
+	            "takes them over", server->id, n, n == 1 ? "" : "s", name);
 }
 
 static bool is_unused(struct setup *s)
@@ -119,7 +118,7 @@ static bool votes_can_go(const struct setup *s, const struct cluster_status *sta
 	bool votes_here = false, other = false;
 
 	if (status->level < LEVEL_VOTES)
-		return setup_fail("finish the upgrade first: see distcloud upgrade");
+		return fail("finish the upgrade first: see distcloud upgrade");
 	FOR_EACH_IN(v, &status->votes) {
 		const bool vote = v->vote;
 		const bool heard = v->heard;
@@ -129,12 +128,11 @@ static bool votes_can_go(const struct setup *s, const struct cluster_status *sta
 		silent = vote && !heard && !is_own(s, v->id) ? v : silent;
 	}
 	if (votes_here && silent)
-		return setup_fail("the majority needs this machine's vote while hint server %" PRIu32 " is not "
-		                  "heard: bring that back first, or see distcloud vote remove",
-		                  silent->id);
+		return fail("the majority needs this machine's vote while hint server %" PRIu32 " is not "
+		            "heard: bring that back first, or see distcloud vote remove", silent->id);
 	return other ||
-	       setup_fail("no other machine with a hint server runs, so the cluster would end with this "
-	                  "one: add a machine first, with distcloud invite");
+	       fail("no other machine with a hint server runs, so the cluster would end with this "
+	            "one: add a machine first, with distcloud invite");
 }
 
 /* --- data --- */
@@ -166,7 +164,7 @@ static bool begin_drains(struct setup *s, const struct cluster_status *status)
 			if (state_is_in_service(status_lookup(status, before->id)->state) &&
 			    before->kind == SERVER_CORE)
 				(void)order_drain(s, before->id, false);
-		return setup_fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
+		return fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
 	}
 	return true;
 }
@@ -234,7 +232,7 @@ static bool forget(struct setup *s, server_id_t id)
 		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
 	}
 	if (rc == -EREMOTEIO)
-		(void)setup_fail("server %" PRIu32 ": %s", id, ctl_text(reply, "error"));
+		fail("server %" PRIu32 ": %s", id, ctl_text(reply, "error"));
 	json_decref(reply);
 	json_decref(args);
 	return rc == 0;
@@ -296,10 +294,9 @@ static enum ctl_exit drop_copies(struct setup *s, const struct cluster_status *s
 	             "deleted: the cluster and the original stay as they are");
 	if (!is_unused(s) || !stop(s, SERVER_ACCESS) || !stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))
 		return CTL_FAILED;
-	if (ownership_of_machine(&s->ctl, status, why) != OWNED_ELSEWHERE) {
-		(void)setup_fail("the original no longer answers, so nothing is deleted: repeat this command");
-		return CTL_FAILED;
-	}
+	if (ownership_of_machine(&s->ctl, status, why) != OWNED_ELSEWHERE)
+		return fail_with(CTL_FAILED,
+		                 "the original no longer answers, so nothing is deleted: repeat this command");
 	return spare_keys(s) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
 }
 
@@ -333,18 +330,17 @@ static bool nothing_is_lost(struct setup *s)
 {
 	json_t *certs = ctl_cert_order(&s->ctl, "certs", NULL);
 	struct cluster_status *status = certs ? ctl_get_status(&s->ctl) : NULL;
-	bool good = status && (is_alone(s, status) || setup_fail("another machine has just joined"));
+	bool good = status && (is_alone(s, status) || fail("another machine has just joined"));
 
 	if (good && status->inodes != 1)
-		good = setup_fail("the cluster would end with this machine, and its datastore is not empty: "
-		                  "add a machine first, with distcloud invite, or delete all files and "
-		                  "directories");
+		good = fail("the cluster would end with this machine, and its datastore is not empty: "
+		            "add a machine first, with distcloud invite, or delete all files and "
+		            "directories");
 	FOR_EACH_HERE(s, here)
 		if (good && here->kind == SERVER_CORE &&
 		    !state_is_in_service(status_lookup(status, here->id)->state))
-			good = setup_fail("the cluster would end with this machine, and core server %" PRIu32
-			                  " is not up, so it may have data: start it first",
-			                  here->id);
+			good = fail("the cluster would end with this machine, and core server %" PRIu32
+			            " is not up, so it may have data: start it first", here->id);
 	status_free(status);
 	json_decref(certs);
 	return good;
@@ -441,7 +437,7 @@ static enum ctl_exit end_membership(struct setup *s, bool *heard)
 	else if (owned == OWNED_HERE)
 		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
 	else if (status)
-		(void)setup_fail("nothing is changed: %s", why);
+		fail("nothing is changed: %s", why);
 	status_free(status);
 	return code;
 }
@@ -459,7 +455,7 @@ static enum ctl_exit leave(struct setup *s)
 		return setup_end(s, CTL_OK, false, NULL);
 	}
 	if (!setup_load(s, member ? s->path : last) ||
-	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
+	    (!s->config.servers && !fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
 	services_end_fault(s->path);

@@ -46,9 +46,8 @@ static bool is_here(const struct removal *r, server_id_t id)
 
 static void say_candidates(const struct removal *r, const struct machine_list *found)
 {
-	(void)setup_fail("%zu machines are called %s. Name the one that is meant by the number of one of its "
-	                 "servers:",
-	                 found->n, ctl_shown(r->given));
+	fail("%zu machines are called %s. Name the one that is meant by the number of one of its "
+	     "servers:", found->n, ctl_shown(r->given));
 	FOR_EACH_IN(machine, found) {
 		const struct status_server *first = machine->servers.at[0];
 		char *list = machine_list_servers(&machine->servers);
@@ -71,10 +70,8 @@ static bool find_machine(struct removal *r)
 	r->servers = r->machine ? &r->machine->servers : NULL;
 	mem_free(found.at);
 	if (!r->machine && n == 0)
-		(void)setup_fail(
-			"the cluster has no machine %s, or it is removed already; see distcloud server "
-			"list",
-			ctl_shown(r->given));
+		fail("the cluster has no machine %s, or it is removed already; see distcloud server "
+		     "list", ctl_shown(r->given));
 	return r->machine != NULL;
 }
 
@@ -125,8 +122,8 @@ static bool is_silent(struct removal *r, const char *remedy)
 			LIST_ADD(&now, server);
 	ctl_ask_all(&r->s.ctl, &now, 0, "stats", NULL, note_answer, &answers);
 	if (answers)
-		(void)setup_fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
-		                 machine_label(r->machine), server_kind_text(answers), answers->id, remedy);
+		fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
+		     machine_label(r->machine), server_kind_text(answers), answers->id, remedy);
 	mem_free(now.at);
 	status_free(status);
 	return !answers;
@@ -146,15 +143,14 @@ static bool is_not_needed(const struct removal *r)
 	const uint64_t logs = ctl_logs_only_on(r->status, r->servers, false);
 
 	if (logs > 0)
-		return setup_fail(
-			"%s cannot be removed yet: it alone may have the last commits of %" PRIu64 " %s "
-			"with local durability. Give those up first with distcloud durability takeover "
-			"PATH; distcloud durability show names the files",
-			machine_label(r->machine), logs, logs == 1 ? "file" : "files");
+		return fail("%s cannot be removed yet: it alone may have the last commits of %" PRIu64 " %s "
+		            "with local durability. Give those up first with distcloud durability takeover "
+		            "PATH; distcloud durability show names the files", machine_label(r->machine), logs,
+		            logs == 1 ? "file" : "files");
 	FOR_EACH_IN(p, &r->status->problems)
 		if (p->code == PROBLEM_RESTORE_NEEDS_DISK && servers_find(r->servers, p->server))
-			return setup_fail("%s cannot be removed yet: %s. To do: %s", machine_label(r->machine),
-			                  p->text, p->remedy);
+			return fail("%s cannot be removed yet: %s. To do: %s", machine_label(r->machine),
+			            p->text, p->remedy);
 	return true;
 }
 
@@ -185,12 +181,11 @@ static bool may_go(struct removal *r)
 		return false;
 	FOR_EACH_IN(server, r->servers)
 		if (is_here(r, server->id))
-			return setup_fail("%s has this machine's server %" PRIu32
-			                  ": run distcloud leave, or run "
-			                  "this command on another machine",
-			                  machine_label(r->machine), server->id);
+			return fail("%s has this machine's server %" PRIu32
+			            ": run distcloud leave, or run "
+			            "this command on another machine", machine_label(r->machine), server->id);
 	return !has_kind(r, SERVER_HINT) || r->status->level >= LEVEL_VOTES ||
-	       setup_fail("the votes cannot change until the upgrade is finished: see distcloud upgrade");
+	       fail("the votes cannot change until the upgrade is finished: see distcloud upgrade");
 }
 
 /* --- the plan --- */
@@ -267,7 +262,7 @@ static enum ctl_exit carry_out(struct removal *r)
 	                        is_silent(r, switch_off) && drop(r, SERVER_CORE)))
 		code = CTL_FAILED;
 	if (code != CTL_OK)
-		(void)setup_fail("machine remove has not finished: repeat it, and it goes on");
+		fail("machine remove has not finished: repeat it, and it goes on");
 	return code;
 }
 

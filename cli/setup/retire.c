@@ -113,7 +113,7 @@ bool retire_forget(struct setup *s, server_id_t id)
 			ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	} while (!done && (rc == 0 || rc == -EREMOTEIO) && clock_boottime() < end);
 	if (!done && reply)
-		(void)setup_fail("server %" PRIu32 " cannot be forgotten: %s", id, ctl_text(reply, "error"));
+		fail("server %" PRIu32 " cannot be forgotten: %s", id, ctl_text(reply, "error"));
 	json_decref(reply);
 	json_decref(args);
 	return done;

@@ -23,9 +23,9 @@ static bool find_paths(struct setup *s, const char *path)
 	char here[CONFIG_PATH_MAX] = "", *copy;
 
 	if (path[0] != '/' && !getcwd(here, sizeof(here)))
-		return setup_fail("cannot find the working directory: %s", err_text(-errno));
+		return fail("cannot find the working directory: %s", err_text(-errno));
 	if (snprintf(s->path, sizeof(s->path), "%s%s%s", here, here[0] ? "/" : "", path) > CONFIG_PATH_MAX - 32)
-		return setup_fail("the path of the configuration is too long");
+		return fail("the path of the configuration is too long");
 	copy = mem_printf("%s", s->path);
 	snprintf(s->dir, sizeof(s->dir), "%s", dirname(copy));
 	mem_free(copy);
@@ -42,11 +42,11 @@ bool setup_lock(struct setup *s)
 
 	s->lock = open(s->dir, O_RDONLY | O_DIRECTORY);
 	if (s->lock < 0)
-		return setup_fail("cannot use %s: %s", s->dir, err_text(-errno));
+		return fail("cannot use %s: %s", s->dir, err_text(-errno));
 	while (flock(s->lock, LOCK_EX | LOCK_NB) < 0) {
 		if (clock_boottime() > end)
-			return setup_fail("another bootstrap, join or leave runs here, or a disk command: "
-			                  "wait until it has ended");
+			return fail("another bootstrap, join or leave runs here, or a disk command: "
+			            "wait until it has ended");
 		usleep(SETUP_ASK_EVERY / 1000);
 	}
 	return true;
@@ -69,7 +69,7 @@ struct setup *setup_open(const struct ctl *c)
 	s->level = WIRE_LEVEL;
 	umask(022);
 	log_init("distcloud", LOG_ERROR);
-	if ((geteuid() == 0 || setup_fail("this command needs root")) && find_paths(s, c->config_path) &&
+	if ((geteuid() == 0 || fail("this command needs root")) && find_paths(s, c->config_path) &&
 	    setup_lock(s))
 		return s;
 	setup_close(s);
@@ -148,11 +148,11 @@ bool setup_load(struct setup *s, const char *path)
 	disconnect(s);
 	s->ctl.config_path = path;
 	if (config_load(&s->config, path, why, sizeof(why)) < 0)
-		return setup_fail("%s", why);
+		return fail("%s", why);
 	ctl_add_learned_hints(&s->config, path);
 	rc = ask_new(&s->ctl.ask, s->config.cluster, path, NULL);
 	if (rc < 0)
-		return setup_fail("cannot start: %s", err_text(rc));
+		return fail("cannot start: %s", err_text(rc));
 	ask_use_shortcuts(s->ctl.ask, &s->config);
 	ctl_load_keys(&s->ctl);
 	return true;
@@ -166,7 +166,7 @@ const struct config *setup_server(const struct setup *s, unsigned i)
 	config_find_file(s->ctl.config_path, s->config.here[i].name, file);
 	if (config_load_server(&server, file, s->config.here[i].name, 0, why, sizeof(why)) == 0)
 		return &server;
-	(void)setup_fail("%s", why);
+	fail("%s", why);
 	return NULL;
 }
 

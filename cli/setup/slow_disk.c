@@ -9,10 +9,10 @@
 bool slow_disk_has_level(const struct cluster_status *status)
 {
 	return status->level >= LEVEL_DATA_DIRECTORY ||
-	       setup_fail("nothing is changed: data on another disk than its index needs level %d, and the "
-	                  "cluster has level %" PRIu64 ". Upgrade all servers to %s, and run distcloud upgrade "
-	                  "--finish",
-	                  LEVEL_DATA_DIRECTORY, status->level, level_version(LEVEL_DATA_DIRECTORY));
+	       fail("nothing is changed: data on another disk than its index needs level %d, and the "
+	            "cluster has level %" PRIu64 ". Upgrade all servers to %s, and run distcloud upgrade "
+	            "--finish",
+	            LEVEL_DATA_DIRECTORY, status->level, level_version(LEVEL_DATA_DIRECTORY));
 }
 
 /* --- the two places --- */
@@ -25,19 +25,17 @@ bool slow_disk_is_mounted(const char *dir, const char *data)
 	if (!mounts_have_both(dir, data))
 		return false;
 	if (files_within(dir, data) || files_within(data, dir))
-		return setup_fail(
-			"%s overlaps with %s: the SSD and the slow disk each need a place of their own", data,
-			dir);
+		return fail("%s overlaps with %s: the SSD and the slow disk each need a place of their own",
+		            data, dir);
 	if (!files_exist(data, "."))
-		return setup_fail("cannot use %s, so nothing is created: %s. Make a file system on the slow "
-		                  "disk, mount it, and name that place",
-		                  data, err_text(-errno));
+		return fail("cannot use %s, so nothing is created: %s. Make a file system on the slow "
+		            "disk, mount it, and name that place",
+		            data, err_text(-errno));
 	return mounts_is_mount_point(data) || (!on_root && !files_share_device(data, dir)) ||
-	       setup_fail(
-		       "the slow disk for %s is not mounted, so nothing is created: that directory is on the "
-		       "file system of %s. Mount the disk, and repeat this command. If that is meant, make "
-		       "it a mount point with mount --bind",
-		       data, on_root ? "/" : dir);
+	       fail("the slow disk for %s is not mounted, so nothing is created: that directory is on the "
+	            "file system of %s. Mount the disk, and repeat this command. If that is meant, make "
+	            "it a mount point with mount --bind",
+	            data, on_root ? "/" : dir);
 }
 
 /* An empty directory proves nothing, since ZFS and mount units leave one. Nor does --accept-less-safety, which
@@ -45,10 +43,10 @@ bool slow_disk_is_mounted(const char *dir, const char *data)
 bool slow_disk_has_ssd(const char *dir)
 {
 	return !files_on_root_mount(dir) ||
-	       setup_fail("nothing is changed, since %s is on the root file system: mount the SSD, and repeat "
-	                  "this command. If the root disk is the SSD, first make that directory or the one "
-	                  "above it a mount point, with mount --bind DIRECTORY DIRECTORY",
-	                  dir);
+	       fail("nothing is changed, since %s is on the root file system: mount the SSD, and repeat "
+	            "this command. If the root disk is the SSD, first make that directory or the one "
+	            "above it a mount point, with mount --bind DIRECTORY DIRECTORY",
+	            dir);
 }
 
 bool slow_disk_is_empty(const char *data)
@@ -58,13 +56,12 @@ bool slow_disk_is_empty(const char *data)
 	if (files_dir_is_empty(data, one))
 		return true;
 	if (files_read_owner(data, owner))
-		return setup_fail(
-			"%s is another server's, and nothing is overwritten: its identity says \"%s\". "
-			"Is the right disk mounted there? If that server is gone for good, empty the directory",
-			data, ctl_shown(owner));
-	return setup_fail(
-		"%s is not empty (%s), and nothing is overwritten: empty it, or name another slow disk", data,
-		ctl_shown(one));
+		return fail("%s is another server's, and nothing is overwritten: its identity says \"%s\". Is "
+		            "the right disk mounted there? If that server is gone for good, empty the "
+		            "directory",
+		            data, ctl_shown(owner));
+	return fail("%s is not empty (%s), and nothing is overwritten: empty it, or name another slow disk",
+	            data, ctl_shown(one));
 }
 
 /* --- two replicas behind one SSD --- */
@@ -180,10 +177,10 @@ static bool may_share(struct setup *s, const struct hardware_disk *d, const stru
 	if (accepted)
 		setup_say(s, "accepted: %s", cost);
 	else
-		(void)setup_fail("nothing is created: %s. That is safe only once the cluster, and each project "
-		                 "in this site, has core servers on three machines. Use an SSD for each, or "
-		                 "repeat the command with --accept-less-safety",
-		                 cost);
+		fail("nothing is created: %s. That is safe only once the cluster, and each project "
+		     "in this site, has core servers on three machines. Use an SSD for each, or "
+		     "repeat the command with --accept-less-safety",
+		     cost);
 	mem_free(cost);
 	return accepted;
 }

@@ -93,7 +93,7 @@ static unsigned follow(struct round *r, const struct token *t, unsigned i, const
 
 static void say_nobody(const struct round *r)
 {
-	(void)setup_fail("the cluster has not let this machine in; repeat this command once that is repaired:");
+	fail("the cluster has not let this machine in; repeat this command once that is repaired:");
 	for (unsigned i = 0; i < r->n; i++)
 		if (r->hint[i].outcome[0])
 			fprintf(stderr, "  hint server at %s: %s\n", ctl_shown(r->hint[i].addr),
@@ -121,7 +121,7 @@ json_t *stranger_ask(const struct token *t, const struct tls_key *key, const cha
 		if (json_object_get(q.answer, "cert"))
 			return q.answer;
 		if (json_object_get(q.answer, "error")) {
-			(void)setup_fail("%s", ctl_shown(ctl_text(q.answer, "error")));
+			fail("%s", ctl_shown(ctl_text(q.answer, "error")));
 			json_decref(q.answer);
 			*refused = true;
 			return NULL;

@@ -44,7 +44,7 @@ static struct cluster_status *next_try(struct setup *s, char **tried)
 			return status;
 		status_free(status);
 		if (!settled && clock_boottime() > end) {
-			(void)setup_fail("another change of the votes does not finish; see distcloud status");
+			fail("another change of the votes does not finish; see distcloud status");
 			return NULL;
 		}
 		if (!settled)

@@ -51,8 +51,8 @@ static bool find_files(const struct place *p, struct ioctl_snapshot *request, bo
 		if (e->d_type == DT_REG)
 			good = add_file(p, e, request);
 		else if (tells && !p->file && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
-			fprintf(stderr, "distcloud: notice: %s is left out, since it is not a regular file\n",
-			        shown(p->dir, e->d_name));
+			ctl_warn("notice: %s is left out, since it is not a regular file",
+			         shown(p->dir, e->d_name));
 	}
 	names_free(&names);
 	if (good && request->files == 0)
@@ -171,8 +171,7 @@ static enum ctl_exit run_create(struct ctl *c, const char *path)
 {
 	if (c->arguments[1] || ctl_has(c, &option_every))
 		return place_run(c, path, c->arguments[1] ? create : schedule_turn_now);
-	fail("a name is missing; see distcloud snapshot create --help");
-	return CTL_USAGE;
+	return fail_with(CTL_USAGE, "a name is missing; see distcloud snapshot create --help");
 }
 
 static const char *check_create(const struct ctl *c)

@@ -185,13 +185,13 @@ static void read_neighbour(const char *path, struct header *out)
 	if (is_part(path))
 		return;
 	if (file_is_old(path)) {
-		fail("warning: cannot see what %s builds on, since its writer does not answer or has failed; "
-		     "see distcloud why", shown(path, NULL));
+		ctl_warn("warning: cannot see what %s builds on, since its writer does not answer or has "
+		         "failed; see distcloud why", shown(path, NULL));
 		return;
 	}
 	fd = chain_open(path, out);
 	if (fd == -EIO)
-		fail("warning: cannot see what %s builds on: %s", shown(path, NULL), err_text(fd));
+		ctl_warn("warning: cannot see what %s builds on: %s", shown(path, NULL), err_text(fd));
 	shut(fd);
 }
 
@@ -260,10 +260,9 @@ static enum ctl_exit build_on_given(const struct ctl *c, struct export *e, const
 {
 	const enum kinship kin = build_on(e, name);
 
-	if (!*name || strlen(e->backing) > QCOW2_BACKING_MAX) {
-		fail("the name of a backing file has from 1 to %u bytes", QCOW2_BACKING_MAX);
-		return CTL_FAILED;
-	}
+	if (!*name || strlen(e->backing) > QCOW2_BACKING_MAX)
+		return fail_with(CTL_FAILED, "the name of a backing file has from 1 to %u bytes",
+		                 QCOW2_BACKING_MAX);
 	if (!is_unbroken(e))
 		return kin == KIN_BASE || ctl_has(c, &option_yes) ? CTL_FAILED : CTL_DEGRADED;
 	if (kin == KIN_BASE)
@@ -446,10 +445,10 @@ static void add_need(const struct export *e, const char *kind, const struct head
 		return;
 	json_array_append_new(needs, json_pack("{s:s, s:o}", "kind", kind, "name",
 	                                       name->text[0] ? admin_path(name->text) : json_null()));
-	fail("warning: %s may be an image with a %s file%s%s%s, and the export has nothing of that. Unless the "
-	     "guest uses this disk as a raw one, back that file up too", shown(e->new.path, NULL), kind,
-	     name->text[0] ? ", \"" : " whose name cannot be read", shown(name->text, NULL),
-	     name->text[0] ? "\"" : "");
+	ctl_warn("warning: %s may be an image with a %s file%s%s%s, and the export has nothing of that. "
+	         "Unless the guest uses this disk as a raw one, back that file up too",
+	         shown(e->new.path, NULL), kind, name->text[0] ? ", \"" : " whose name cannot be read",
+	         shown(name->text, NULL), name->text[0] ? "\"" : "");
 }
 
 /* Warns of each. */
@@ -476,9 +475,9 @@ static enum ctl_exit report(const struct ctl *c, struct export *e)
 	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
 
 	if (e->chain.missing)
-		fail("warning: %s cannot be restored without %s, which is not there; if that file is lost, "
-		     "export its snapshot again under that name, or begin a new chain without --since",
-		     shown(e->to, NULL), shown(e->chain.missing, NULL));
+		ctl_warn("warning: %s cannot be restored without %s, which is not there; if that file is lost, "
+		         "export its snapshot again under that name, or begin a new chain without --since",
+		         shown(e->to, NULL), shown(e->chain.missing, NULL));
 	if (!c->json)
 		printf("%s has %s of data%s%s\n", shown(e->to, NULL), ctl_size_text(data),
 		       e->backing ? ", and builds on "
@@ -501,8 +500,7 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 	if (!pair_open(&e->old, &e->new) || !open_directory(e))
 		return CTL_FAILED;
 	if (flock(e->new.fd, LOCK_SH) < 0) { /* see prune_one() */
-		fail("cannot lock %s: %s", shown(e->new.path, NULL), err_text(-errno));
-		return CTL_FAILED;
+		return fail_with(CTL_FAILED, "cannot lock %s: %s", shown(e->new.path, NULL), err_text(-errno));
 	}
 	code = join_chain(c, e);
 	if (code != CTL_OK)

@@ -10,25 +10,6 @@
 #define LINKS_MAX 40
 #define MESSAGE_BYTES (4 * PATH_MAX)
 
-static char failure[MESSAGE_BYTES];
-
-bool fail(const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(failure, sizeof(failure), fmt, ap);
-	va_end(ap);
-	fflush(stdout);
-	fprintf(stderr, "distcloud: %s\n", failure);
-	return false;
-}
-
-const char *last_failure(void)
-{
-	return failure;
-}
-
 const char *shown(const char *dir, const char *name)
 {
 	static char text[4][MESSAGE_BYTES];

@@ -111,10 +111,8 @@ struct names {
 	unsigned n;
 };
 
-PRINTF(1, 2) bool fail(const char *fmt, ...); /* prints the sentence, and returns false */
 /* For a path that is not there, or with rc 0 on no mount. It may be one as status prints it. */
 bool fail_path(const char *given, int rc);
-const char *last_failure(void);
 const char *shown(const char *dir, const char *name); /* both as one path; lives until the fourth call after */
 void shut(int fd);                                    /* if it is one */
 

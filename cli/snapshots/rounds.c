@@ -273,10 +273,9 @@ static void tell_clock(uint64_t now_s)
 	const uint64_t own_s = machine_time_s(), by_s = MAX(own_s, now_s) - MIN(own_s, now_s);
 
 	if (by_s > SCHEDULE_AHEAD_S)
-		fprintf(stderr,
-		        "distcloud: notice: this machine's clock is %" PRIu64 " min %s; schedules go by the "
-		        "cluster's\n",
-		        by_s / 60, own_s > now_s ? "ahead" : "behind");
+		ctl_warn("notice: this machine's clock is %" PRIu64 " min %s; schedules go by the "
+		         "cluster's",
+		         by_s / 60, own_s > now_s ? "ahead" : "behind");
 }
 
 /* A job that has not answered counts as a failed turn of the mount, which is noted nowhere. */

@@ -256,8 +256,8 @@ static enum ctl_exit schedule(struct ctl *c, const struct place *p)
 		fail("this machine cannot start " SCHEDULES_TIMER ": unless another one with a mount has it, "
 		     "let cron call distcloud snapshot run every ten minutes");
 	else if (!timed)
-		fail("no timer runs this schedule yet, since that needs root, systemd and a path of some 200 "
-		     "bytes at most: let cron call distcloud snapshot run for it every ten minutes");
+		ctl_warn("no timer runs this schedule yet, since that needs root, systemd and a path of some "
+		         "200 bytes at most: let cron call distcloud snapshot run for it every ten minutes");
 	return timed ? CTL_OK : CTL_DEGRADED;
 }
 
@@ -340,8 +340,7 @@ static enum ctl_exit run_run(struct ctl *c, const char *path)
 		return place_run(c, path, run_due);
 	if (geteuid() == 0)
 		return report(c, NULL, rounds_run_due(), CTL_OK);
-	fail("only root runs the cluster's schedules; name the path of one of your own");
-	return CTL_USAGE;
+	return fail_with(CTL_USAGE, "only root runs the cluster's schedules; name the path of one of your own");
 }
 
 static const char *check_schedule(const struct ctl *c)

@@ -170,9 +170,9 @@ static enum ctl_exit list_place(struct ctl *c, const struct place *p)
 {
 	if (!p->file)
 		return list_below(c, json_pack("[o]", json_string_nocheck(p->dir)));
-	fail("%s is no directory; distcloud snapshot list shows the schedules of a file",
-	     shown(p->given, NULL));
-	return CTL_FAILED;
+	return fail_with(CTL_FAILED,
+	                 "%s is no directory; distcloud snapshot list shows the schedules of a file",
+	                 shown(p->given, NULL));
 }
 
 static enum ctl_exit run(struct ctl *c, const char *path)

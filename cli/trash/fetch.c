@@ -47,19 +47,14 @@ enum ctl_exit trash_run(struct ctl *c, const char *given,
 	enum ctl_exit code;
 	char *path;
 
-	if (geteuid() != 0) {
-		fputs("distcloud: the trash has the files of all users, so only root may use it\n", stderr);
-		return CTL_FAILED;
-	}
+	if (geteuid() != 0)
+		return fail_with(CTL_FAILED, "the trash has the files of all users, so only root may use it");
 	if (given && !*given) { /* a variable that is not set must not mean everything */
-		fputs("distcloud: the PATH is empty; name a file or a directory\n", stderr);
-		return CTL_USAGE;
+		return fail_with(CTL_USAGE, "the PATH is empty; name a file or a directory");
 	}
 	path = given ? find_path(given) : mem_printf("/");
-	if (!path) {
-		fputs("distcloud: the working directory is deleted; give the path from / on\n", stderr);
-		return CTL_FAILED;
-	}
+	if (!path)
+		return fail_with(CTL_FAILED, "the working directory is deleted; give the path from / on");
 	code = run(c, given ? given : "/", path);
 	mem_free(path);
 	return code;
@@ -74,7 +69,7 @@ json_t *trash_ask(struct ctl *c, const char *verb, json_t *args)
 	if (rc == 0)
 		return answer;
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s\n", ctl_text(answer, "error"));
+		fail("%s", ctl_text(answer, "error"));
 	json_decref(answer);
 	return NULL;
 }

@@ -57,10 +57,9 @@ static json_t *leave_open(const struct ctl *c, const json_t *chosen)
 		snprintf(key, sizeof(key), "%" PRIu64, ctl_number(row, "directory"));
 		(void)json_object_set_new(staying, key, json_true());
 		if (row_has(row, "open"))
-			fprintf(stderr,
-			        "distcloud: %s is still open, and stays; end the program that has it "
-			        "(lsof +L1)\n",
-			        path_shown(c, row));
+			fail("%s is still open, and stays; end the program that has it "
+			     "(lsof +L1)",
+			     path_shown(c, row));
 	}
 	json_decref(staying);
 	return rows;
@@ -167,8 +166,8 @@ static enum ctl_exit purge(struct ctl *c, const char *given, const char *path)
 	json_array_foreach(rows, i, row)
 		bytes += ctl_number(row, "bytes");
 	if (json_array_size(chosen) == 0 && c->arguments[0]) {
-		fprintf(stderr, "distcloud: %s is not in the trash%s; distcloud trash list says what is\n",
-		        ctl_shown(given), trash_id(c) ? " with that ID" : "");
+		fail("%s is not in the trash%s; distcloud trash list says what is", ctl_shown(given),
+		     trash_id(c) ? " with that ID" : "");
 		code = CTL_FAILED;
 	} else if (json_array_size(rows) > 0 && !consent(c, rows, bytes, "")) {
 		code = CTL_DEGRADED;

@@ -149,12 +149,11 @@ static enum ctl_exit report(const struct ctl *c, const struct result *r, size_t 
 		print(r, others);
 	fflush(stdout);
 	json_array_foreach(r->refused, i, row)
-		fprintf(stderr, "distcloud: %s is not restored: %s\n",
-		        c->json ? ctl_shown(ctl_text(row, "path")) : ctl_text(row, "path"),
-		        why_text(ctl_text(row, "why")));
+		fail("%s is not restored: %s",
+		     c->json ? ctl_shown(ctl_text(row, "path")) : ctl_text(row, "path"),
+		     why_text(ctl_text(row, "why")));
 	if (r->left_below > 0)
-		fprintf(stderr, "distcloud: what was in it stays in the trash too (entries: %" PRIu64 ")\n",
-		        r->left_below);
+		fail("what was in it stays in the trash too (entries: %" PRIu64 ")", r->left_below);
 	if (code == CTL_OK && json_array_size(r->refused) > 0)
 		code = json_array_size(r->restored) > 0 ? CTL_DEGRADED : CTL_FAILED;
 	return code;
@@ -163,14 +162,13 @@ static enum ctl_exit report(const struct ctl *c, const struct result *r, size_t 
 static enum ctl_exit say_none(const char *given, const json_t *all, uint64_t id)
 {
 	if (id)
-		fprintf(stderr,
-		        "distcloud: the trash has no entry %" PRIu64 " with the path %s; see distcloud "
-		        "trash list\n",
-		        id, ctl_shown(given));
+		fail("the trash has no entry %" PRIu64 " with the path %s; see distcloud "
+		     "trash list",
+		     id, ctl_shown(given));
 	else
-		fprintf(stderr, "distcloud: %s is not in the trash%s\n", ctl_shown(given),
-		        ctl_number(all, "keep_s") ? "; distcloud trash list says what is"
-		                                  : ", which is off: it has only files that are still open");
+		fail("%s is not in the trash%s", ctl_shown(given),
+		     ctl_number(all, "keep_s") ? "; distcloud trash list says what is"
+		                               : ", which is off: it has only files that are still open");
 	return CTL_FAILED;
 }
 
@@ -216,10 +214,9 @@ static enum ctl_exit restore(struct ctl *c, const char *given, const char *path)
 	else if (restore_all(c, &r, chosen))
 		code = report(c, &r, count_others(all, chosen));
 	else
-		fprintf(stderr,
-		        "distcloud: the restore is not complete (entries so far: %zu); repeat the "
-		        "command\n",
-		        json_array_size(r.restored));
+		fail("the restore is not complete (entries so far: %zu); repeat the "
+		     "command",
+		     json_array_size(r.restored));
 	json_decref(r.restored);
 	json_decref(r.merged);
 	json_decref(r.refused);
