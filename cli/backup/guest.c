@@ -81,8 +81,7 @@ static void name_run(const struct backup *b, char out[RUN_NAME_BYTES])
 
 	if (h->n > 0 && strptime(h->at[h->n - 1]->name, "%Y-%m-%dT%2H%2M%2SZ", &tm))
 		seconds = MAX(seconds, timegm(&tm) + 1);
-	if (!gmtime_r(&seconds, &tm) || !strftime(out, RUN_NAME_BYTES, "%Y-%m-%dT%H%M%SZ", &tm))
-		out[0] = '\0';
+	snprintf(out, RUN_NAME_BYTES, "%s", date_text(DATE_UTC_SECOND, (uint64_t)seconds * 1000));
 }
 
 /* A snapshot has no write permissions. Root asks the catalog, which disturbs no writer (trap S12). */

@@ -49,7 +49,7 @@ static const char *cell_shown(const json_t *row, const char *key)
 
 static const char *cell_time(const json_t *row, const char *key)
 {
-	return json_object_get(row, key) ? time_text(ctl_number(row, key)) : "?";
+	return json_object_get(row, key) ? date_text(DATE_ZONE, ctl_number(row, key)) : "?";
 }
 
 static const char *cell_state(const json_t *row, const char *key UNUSED)

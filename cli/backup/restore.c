@@ -255,7 +255,7 @@ static bool report(const struct restore *r)
 		good = ctl_print_json(o) == CTL_OK;
 	else
 		printf("%s has %u file%s of %s, as of %s\n", shown(r->path, NULL), m->n, m->n == 1 ? "" : "s",
-		       shown(r->history->guest, NULL), time_text(m->time_ms));
+		       shown(r->history->guest, NULL), date_text(DATE_ZONE, m->time_ms));
 	if (!r->ctl->json && r->config)
 		printf("its configuration of Proxmox VE is in %s\n", shown(r->path, r->config));
 	json_decref(o);

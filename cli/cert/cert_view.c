@@ -6,7 +6,6 @@
 #include "common/server/admin.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #define KEY_DIGITS_SHOWN 8
 
@@ -186,14 +185,9 @@ static const char *cell_key(const json_t *row, const char *key)
 
 static const char *cell_day(const json_t *row, const char *key)
 {
-	const time_t issued = (time_t)ctl_number(row, key);
-	static char day[16];
-	struct tm local;
+	const uint64_t issued_s = ctl_number(row, key);
 
-	if (!issued || !localtime_r(&issued, &local))
-		return "-";
-	strftime(day, sizeof(day), "%Y-%m-%d", &local);
-	return day;
+	return issued_s ? date_text(DATE_DAY, issued_s * 1000) : "-";
 }
 
 static const char *cell_connections(const json_t *row, const char *key)

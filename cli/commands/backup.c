@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -17,34 +16,15 @@
 #define ANSWER_WITHIN NSEC_SEC
 #define PART_BYTES_MAX (1u << 20)
 
-const char *ctl_age_text(uint64_t seconds)
-{
-	static char text[32];
-
-	if (seconds < 120)
-		snprintf(text, sizeof(text), "%" PRIu64 " s", seconds);
-	else if (seconds < 120 * 60)
-		snprintf(text, sizeof(text), "%" PRIu64 " min", seconds / 60);
-	else if (seconds < 48 * 3600)
-		snprintf(text, sizeof(text), "%" PRIu64 " h", seconds / 3600);
-	else
-		snprintf(text, sizeof(text), "%" PRIu64 " days", seconds / (24 * 3600));
-	return text;
-}
-
 const char *ctl_image_text(const struct catalog_image *im)
 {
 	static char text[256];
-	const time_t seconds = (time_t)(im->wall / NSEC_SEC);
 	const uint64_t now = clock_wall();
-	struct tm t = {0};
-	char when[64] = "";
 
-	if (localtime_r(&seconds, &t))
-		(void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S %Z", &t);
 	snprintf(text, sizeof(text), "cluster %" PRIu64 " as of %s (%s ago): %" PRIu64 " files, incarnation %"
-	         PRIu64 ", log index %" PRIu64, im->cluster, when,
-	         ctl_age_text((now - MIN(im->wall, now)) / NSEC_SEC), im->files, im->incarnation, im->index);
+	         PRIu64 ", log index %" PRIu64, im->cluster, date_text(DATE_ZONE, im->wall / NSEC_MSEC),
+	         age_text(AGE_ELAPSED, (now - MIN(im->wall, now)) / NSEC_SEC), im->files,
+	         im->incarnation, im->index);
 	return text;
 }
 
@@ -55,7 +35,7 @@ void ctl_print_backup(const struct cluster_status *status)
 
 	if (ctl_number(b, "time_ms"))
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
-		       PRIu64 " core servers\n", ctl_age_text(ctl_number(b, "age_seconds")),
+		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, ctl_number(b, "age_seconds")),
 		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
 	else if (b)
 		puts("backup:   no core server has a backup of the catalog yet");

@@ -1,17 +1,12 @@
 #include "cli/commands/drill.h"
 
 #include <stdio.h>
-#include <time.h>
 
 static const char *date_of(const json_t *o, const char *key)
 {
-	static char text[48];
-	const time_t seconds = (time_t)(ctl_number(o, key) / 1000);
-	struct tm tm;
+	const uint64_t ms = ctl_number(o, key);
 
-	if (!seconds || !localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %Z", &tm))
-		return "now";
-	return text;
+	return ms >= 1000 ? date_text(DATE_ZONE, ms) : "now";
 }
 
 static double seconds_of(const json_t *o, const char *key)

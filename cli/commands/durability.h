@@ -5,7 +5,6 @@
 #include "cli/commands/commands.h"
 
 /* --- durability_print.c; a char * is for mem_free() --- */
-const char *durability_span(uint64_t ms); /* "1 s", in a buffer that lives until the second call after */
 char *durability_setting(const json_t *group);
 char *durability_log_state(const json_t *log);
 char *durability_choices(const json_t *group, const json_t *log); /* for a log that waits, with their costs */

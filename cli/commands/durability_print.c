@@ -3,23 +3,12 @@
 #include "common/base/mem.h"
 
 #include <stdio.h>
-#include <time.h>
-
-const char *durability_span(uint64_t ms)
-{
-	static char text[2][32];
-	static unsigned turn;
-	char *out = text[turn++ % ARRAY_LEN(text)];
-
-	snprintf(out, sizeof(text[0]), ms < 1000 ? "%g ms" : "%g s", (double)ms / (ms < 1000 ? 1 : 1000));
-	return out;
-}
 
 /* --- sentences --- */
 
 char *durability_setting(const json_t *group)
 {
-	const char *lag = durability_span(ctl_number(group, "lag_ms"));
+	const char *lag = lag_text(ctl_number(group, "lag_ms"));
 
 	if (!ctl_is(group, "durability", "local"))
 		return mem_printf("%s", ctl_number(group, "logs") || json_object_get(group, "log")
@@ -85,25 +74,21 @@ char *durability_choices(const json_t *group, const json_t *log)
 	return mem_printf("%s%s%srun distcloud durability takeover PATH, which gives up at most the last %s of "
 	                  "commits%s", silent ? "bring " : "", silent ? home_servers(log) : "",
 	                  silent ? " back, which loses nothing; or " : "",
-	                  durability_span(ctl_number(group, "bound_ms")), timed);
+	                  lag_text(ctl_number(group, "bound_ms")), timed);
 }
 
 char *durability_last_takeover(const json_t *group)
 {
 	const json_t *last = json_object_get(group, "last_takeover");
-	const time_t at = (time_t)(ctl_number(last, "time_ms") / 1000);
+	const char *when = date_text(DATE_SECOND, ctl_number(last, "time_ms"));
 	const uint64_t files = ctl_number(last, "files");
-	char when[32] = "";
-	struct tm t;
 
 	if (!last)
 		return NULL;
-	if (localtime_r(&at, &t))
-		strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &t);
 	return mem_printf("%s, from %s, %s: %" PRIu64 " %s may have lost up to %s of commits", when,
 	                  ctl_text(last, "home"),
 	                  json_is_true(json_object_get(last, "timed")) ? "by its timer" : "by command", files,
-	                  files == 1 ? "file" : "files", durability_span(ctl_number(last, "bound_ms")));
+	                  files == 1 ? "file" : "files", lag_text(ctl_number(last, "bound_ms")));
 }
 
 static const char *obstacle_text(const json_t *file)
@@ -165,7 +150,7 @@ void durability_print_group(const json_t *group)
 		                              *ctl_text(file, "obstacle") ? "" : " so far"));
 	if (ctl_number(group, "behind_ms"))
 		print_line("other sites:",
-		           mem_printf("%s behind", durability_span(ctl_number(group, "behind_ms"))));
+		           mem_printf("%s behind", lag_text(ctl_number(group, "behind_ms"))));
 	else if (all_in_use && !json_object_get(group, "unheard"))
 		print_line("other sites:", mem_printf("they have every commit"));
 	else if (all_in_use)
@@ -206,7 +191,7 @@ void durability_print_status(const struct cluster_status *status)
 	FOR_EACH_IN(home, &status->homes)
 		in_use += home->in_use;
 	if (in_use > 0)
-		printf("; the other sites are %s behind", durability_span(status->local_behind_ms));
+		printf("; the other sites are %s behind", lag_text(status->local_behind_ms));
 	if (logs > in_use + status->local_waiting)
 		printf("; %" PRIu64 " to recover", logs - in_use - status->local_waiting);
 	putchar('\n');

@@ -74,7 +74,7 @@ static void say_stakes(FILE *out, const char *given, const json_t *plan)
 	fprintf(out, "With local durability, fsync %s %s returns when the writer's own site has the data.\n",
 	        json_is_true(json_object_get(plan, "directory")) ? "below" : "of", ctl_shown(given));
 	fprintf(out, "- If that site is lost, a takeover gives up its last commits, %s of them at most, and "
-	        "leaves the files as a power cut could have.\n", durability_span(ctl_number(plan, "lag_ms")));
+	        "leaves the files as a power cut could have.\n", lag_text(ctl_number(plan, "lag_ms")));
 	fprintf(out,
 	        "- A commit is at first on %s: losing that together with the writer costs as much as "
 	        "losing the site.\n",

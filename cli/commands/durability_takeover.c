@@ -46,7 +46,7 @@ static void say_cost(FILE *out, const json_t *group)
 	size_t i, named = 0;
 
 	fprintf(out, "A takeover of %s gives up its last commits, %s of them at most:\n",
-	        ctl_text(group, "path"), durability_span(ctl_number(group, "bound_ms")));
+	        ctl_text(group, "path"), lag_text(ctl_number(group, "bound_ms")));
 	json_array_foreach(json_object_get(group, "files"), i, file) {
 		char *state = durability_log_state(file);
 

@@ -76,18 +76,12 @@ bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms)
 
 static void print_incident(const json_t *incident)
 {
-	const time_t began = (time_t)(ctl_number(incident, "began_ms") / 1000);
-	const time_t ended = (time_t)(ctl_number(incident, "ended_ms") / 1000);
-	char from[32] = "", to[32] = "now";
-	struct tm a = {0}, b = {0};
+	const uint64_t began = ctl_number(incident, "began_ms"), ended = ctl_number(incident, "ended_ms");
 	json_t *file;
 	size_t i;
 
-	if (localtime_r(&began, &a))
-		strftime(from, sizeof(from), "%Y-%m-%d %H:%M:%S", &a);
-	if (ended && localtime_r(&ended, &b))
-		strftime(to, sizeof(to), a.tm_yday == b.tm_yday ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &b);
-	printf("%s to %s: %s\n", from, to, ctl_text(incident, "text"));
+	printf("%s to %s: %s\n", date_text(DATE_SECOND, began),
+	       ended >= 1000 ? date_end_text(began, ended) : "now", ctl_text(incident, "text"));
 	json_array_foreach(json_object_get(incident, "files"), i, file)
 		printf("    %s\n", json_string_value(file));
 }

@@ -3,17 +3,6 @@
 
 #include <stdio.h>
 
-/* 95 -> "2 min" */
-static void print_time(uint64_t seconds)
-{
-	if (seconds < 120)
-		printf("%" PRIu64 " s", seconds);
-	else if (seconds < 7200)
-		printf("%" PRIu64 " min", (seconds + 30) / 60);
-	else
-		printf("%" PRIu64 " h", (seconds + 1800) / 3600);
-}
-
 static void print_speed(const json_t *moves)
 {
 	uint64_t bytes = ctl_number(moves, "bytes"), speed = ctl_number(moves, "bytes_a_second");
@@ -22,7 +11,7 @@ static void print_speed(const json_t *moves)
 		return;
 	printf("moves:    %s are left, at %s a second: about ", ctl_size_text(bytes),
 	       ctl_size_text(speed));
-	print_time(bytes / speed);
+	fputs(age_text(AGE_ESTIMATE, bytes / speed), stdout);
 	puts(" more");
 }
 
@@ -38,7 +27,7 @@ static void print_spread(const json_t *moves)
 		puts("");
 	} else if (json_object_get(moves, "rebalance_in")) {
 		printf(": in ");
-		print_time(ctl_number(moves, "rebalance_in"));
+		fputs(age_text(AGE_ESTIMATE, ctl_number(moves, "rebalance_in")), stdout);
 		puts(", or with distcloud rebalance start");
 	} else {
 		puts(": with distcloud rebalance start");

@@ -2,7 +2,6 @@
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
-#include <time.h>
 
 struct scrub_order {
 	json_t *rows;
@@ -94,28 +93,16 @@ static const char *cell_state(const json_t *row, const char *key)
 /* Earlier releases do not tell it. */
 static const char *cell_completed(const json_t *row, const char *key)
 {
-	const time_t seconds = (time_t)(ctl_number(row, key) / 1000);
-	char text[32];
-	struct tm tm;
+	const uint64_t ms = ctl_number(row, key);
 
 	if (!json_object_get(row, key))
 		return "?";
-	if (!ctl_number(row, key) || !localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %R", &tm))
-		return "never";
-	return cell_printf("%s", text);
+	return ms ? date_text(DATE_MINUTE, ms) : "never";
 }
 
 static const char *cell_next(const json_t *row, const char *key)
 {
-	const uint64_t s = ctl_number(row, key);
-
-	if (!json_object_get(row, key))
-		return "-";
-	if (s >= 2 * 86400)
-		return cell_printf("in %" PRIu64 " days", DIV_UP(s, 86400));
-	if (s >= 2 * 3600)
-		return cell_printf("in %" PRIu64 " h", DIV_UP(s, 3600));
-	return s >= 120 ? cell_printf("in %" PRIu64 " min", DIV_UP(s, 60)) : cell_printf("in %" PRIu64 " s", s);
+	return json_object_get(row, key) ? cell_printf("in %s", age_text(AGE_DUE, ctl_number(row, key))) : "-";
 }
 
 static const struct column columns[] = {

@@ -41,11 +41,10 @@ bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES])
 {
 	const char *at = ctl_text(schedule, "at");
 	const time_t now = (time_t)(clock_wall() / NSEC_SEC);
-	char text[16];
-	struct tm tm;
+	const char *text = "";
 
 	for (time_t t = now - LATE_MOST_S; t <= now; t += 60) {
-		strftime(text, sizeof(text), "%a %H:%M", localtime_r(&t, &tm));
+		text = date_text(DATE_WEEKDAY, (uint64_t)t * 1000);
 		if (strcmp(text, at) == 0 || strcmp(text + strlen("Sun "), at) == 0)
 			return true;
 	}

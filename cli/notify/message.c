@@ -1,12 +1,12 @@
 /* Texts come escaped (watch.c), so a file's name can neither begin a line nor add a header. */
 #include "cli/notify/message.h"
 
+#include "cli/base/times.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define LISTED_MAX 100u /* in the text */
 #define SUBJECT_BYTES 160
@@ -62,12 +62,10 @@ static json_t *subject_of(const char *cluster, const json_t *list)
 
 static void write_time(FILE *f, const char *title, const json_t *event, const char *key)
 {
-	const time_t seconds = (time_t)(notify_number(event, key) / 1000);
-	char text[48];
-	struct tm tm;
+	const int64_t ms = notify_number(event, key);
 
-	if (seconds && localtime_r(&seconds, &tm) && strftime(text, sizeof(text), "%F %T %Z", &tm))
-		fprintf(f, "    %s %s\n", title, text);
+	if (ms / 1000)
+		fprintf(f, "    %s %s\n", title, date_text(DATE_ZONE, (uint64_t)ms));
 }
 
 static void write_event(FILE *f, const json_t *event)

@@ -8,7 +8,6 @@
 #include "cli/commands/backup.h"
 #include "cli/host/system.h"
 
-#include <time.h>
 #include <unistd.h>
 
 static const struct {
@@ -18,17 +17,6 @@ static const struct {
 	RESTORE_FINDINGS(X)
 #undef X
 };
-
-static const char *time_text(uint64_t wall)
-{
-	static char text[40];
-	const time_t seconds = (time_t)(wall / NSEC_SEC);
-	struct tm tm;
-
-	if (!localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %z", &tm))
-		snprintf(text, sizeof(text), "an unknown time");
-	return text;
-}
 
 static uint64_t age_seconds(const struct restore_source *s)
 {
@@ -49,7 +37,7 @@ bool restore_report_open(struct restore_report *r, const char *stage, const stru
 	        "# Names, owners and modes are as of %s. Directories, links and empty files\n"
 	        "# that were made later are gone, renames are undone, and deleted files may be back.\n"
 	        "# Files that are not listed here have all that was synced.\n#\n",
-	        ctl_shown(s->path), time_text(s->wall));
+	        ctl_shown(s->path), date_text(DATE_OFFSET, s->wall / NSEC_MSEC));
 	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
 		fprintf(r->file, "# %-9s %s\n", findings[i].word, findings[i].text);
 	fputs("#\n# Columns, between tabs: findings, inode, size, size without zeros that may be extra,\n"
@@ -107,7 +95,8 @@ void restore_say_source(const struct restore_source *s)
 
 	catalog_get_stats(s->catalog, &stats);
 	printf("source:   %s, with %" PRIu64 " files\n", ctl_shown(s->path), stats.files);
-	printf("names:    as of %s, %s ago\n", time_text(s->wall), ctl_age_text(age_seconds(s)));
+	printf("names:    as of %s, %s ago\n", date_text(DATE_OFFSET, s->wall / NSEC_MSEC),
+	       age_text(AGE_ELAPSED, age_seconds(s)));
 	fflush(stdout);
 }
 

@@ -103,7 +103,7 @@ static bool consent(const struct ctl *c, const struct place *p, const struct tak
 	FILE *out = c->json ? stderr : stdout;
 
 	fprintf(out, "This deletes the snapshot %s, taken %s, for good:\n", shown(t->name, NULL),
-	        time_text(t->time_ms));
+	        date_text(DATE_ZONE, t->time_ms));
 	for (const struct member *m = t->file; m < t->file + t->n; m++)
 		fprintf(out, "- of %s%s%s\n", shown(p->dir, m->name),
 		        is_amid_rollback(p, m) ? ", whose rollback has not ended" : "",

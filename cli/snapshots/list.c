@@ -49,7 +49,7 @@ static const char *cell_shown(const json_t *row, const char *key)
 
 static const char *cell_time(const json_t *row, const char *key)
 {
-	return time_text(ctl_number(row, key));
+	return date_text(DATE_ZONE, ctl_number(row, key));
 }
 
 static const char *cell_file(const json_t *row, const char *key)

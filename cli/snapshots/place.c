@@ -5,7 +5,6 @@
 #include "common/base/text.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 #define LINKS_MAX 40
 #define MESSAGE_BYTES (4 * PATH_MAX)
@@ -19,17 +18,6 @@ const char *shown(const char *dir, const char *name)
 
 	mem_free(path);
 	return out;
-}
-
-const char *time_text(uint64_t ms)
-{
-	static char text[48];
-	const time_t seconds = (time_t)(ms / 1000);
-	struct tm tm;
-
-	if (!localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %Z", &tm))
-		return "?";
-	return text;
 }
 
 void shut(int fd)

@@ -144,7 +144,6 @@ enum ctl_exit taken_run(const struct ctl *c, const char *given, const char *name
 bool taken_all(const struct place *p, struct taken **out, unsigned *n);
 void taken_free(struct taken *t);
 json_t *taken_json(const struct place *p, const struct taken *t);
-const char *time_text(uint64_t ms); /* lives until the next call */
 
 /* --- guests.c: a guest is a directory with a regular file, whose name does not begin with a dot --- */
 

@@ -153,7 +153,8 @@ static bool consent(const struct ctl *c, const struct rollback *r)
 	struct names names = {0};
 
 	fprintf(out, "This destroys all that was written since the snapshot %s, taken %s, unless another "
-	        "snapshot has it:\n", shown(r->taken->name, NULL), time_text(r->taken->time_ms));
+	        "snapshot has it:\n", shown(r->taken->name, NULL),
+	        date_text(DATE_ZONE, r->taken->time_ms));
 	FOR_EACH_DISK(r, d)
 		fprintf(out, "- in %s\n", shown(r->place->dir, d->member->name));
 	if (!r->place->file && names_read(r->place->fd, &names) == 0)

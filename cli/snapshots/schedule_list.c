@@ -112,7 +112,7 @@ static const char *cell_runner(const json_t *row, const char *key)
 
 static const char *cell_time(const json_t *row, const char *key)
 {
-	return time_text(ctl_number(row, key));
+	return date_text(DATE_ZONE, ctl_number(row, key));
 }
 
 static const struct column columns[] = {

@@ -7,7 +7,6 @@
 
 #include <ctype.h>
 #include <sys/statvfs.h>
-#include <time.h>
 
 #define FREE_PARTS 10
 #define NAME_BYTES 32
@@ -47,19 +46,15 @@ bool schedule_owns(const char *name)
 /* A week begins on Monday. */
 static void name_at(enum schedule_period period, uint64_t now_s, char out[NAME_BYTES])
 {
-	time_t seconds = (time_t)now_s;
-	struct tm tm = {0};
+	const uint64_t day_s = schedule_period_seconds(SCHEDULE_DAY);
+	const uint64_t monday_s = now_s - (now_s / day_s + 3) % 7 * day_s; /* The epoch was a Thursday. */
 
-	(void)gmtime_r(&seconds, &tm);
-	if (period == SCHEDULE_HOUR) {
-		(void)strftime(out, NAME_BYTES, "hourly-%F-%H", &tm);
-	} else if (period == SCHEDULE_DAY) {
-		(void)strftime(out, NAME_BYTES, "daily-%F", &tm);
-	} else {
-		seconds -= (time_t)((tm.tm_wday + 6) % 7) * schedule_period_seconds(SCHEDULE_DAY);
-		(void)gmtime_r(&seconds, &tm);
-		(void)strftime(out, NAME_BYTES, "weekly-from-%F", &tm);
-	}
+	if (period == SCHEDULE_HOUR)
+		snprintf(out, NAME_BYTES, "hourly-%s", date_text(DATE_UTC_HOUR, now_s * 1000));
+	else if (period == SCHEDULE_DAY)
+		snprintf(out, NAME_BYTES, "daily-%s", date_text(DATE_UTC_DAY, now_s * 1000));
+	else
+		snprintf(out, NAME_BYTES, "weekly-from-%s", date_text(DATE_UTC_DAY, monday_s * 1000));
 }
 
 /* --- the result --- */

@@ -4,7 +4,6 @@
 #include "cli/output/table.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 static void print_sum(const char *head, uint64_t entries, uint64_t bytes, uint64_t keep_s)
 {
@@ -26,26 +25,12 @@ void trash_print_status(const struct cluster_status *status)
 
 static const char *cell_time(const json_t *row, const char *key)
 {
-	const time_t seconds = (time_t)(ctl_number(row, key) / 1000);
-	char text[32];
-	struct tm tm;
-
-	if (!localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T", &tm))
-		return "?";
-	return cell_printf("%s", text);
+	return date_text(DATE_SECOND, ctl_number(row, key));
 }
 
 static const char *cell_left(const json_t *row, const char *key)
 {
-	const uint64_t s = ctl_number(row, key);
-
-	if (row_has(row, "open"))
-		return "open";
-	if (s >= 2 * 86400)
-		return cell_printf("%" PRIu64 "d", s / 86400);
-	if (s >= 2 * 3600)
-		return cell_printf("%" PRIu64 "h", s / 3600);
-	return s >= 120 ? cell_printf("%" PRIu64 "min", s / 60) : cell_printf("%" PRIu64 "s", s);
+	return row_has(row, "open") ? "open" : age_text(AGE_COMPACT, ctl_number(row, key));
 }
 
 static const struct column columns[] = {
