@@ -115,11 +115,6 @@ int dir_remove(int dir, const char *name)
 	return rc == 0 && discard_at(dir, name, AT_REMOVEDIR) < 0 ? -errno : rc;
 }
 
-int dir_sync(int dir)
-{
-	return fsync(dir) < 0 && errno != EINVAL ? -errno : 0;
-}
-
 /* --- files --- */
 
 /* A file system's EBADMSG would be taken for that of damaged tables. */
@@ -130,18 +125,6 @@ int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off)
 
 		if (n <= 0)
 			return n < 0 && errno != EBADMSG ? -errno : -EIO;
-		done += (uint64_t)n;
-	}
-	return 0;
-}
-
-int write_all(int fd, const uint8_t *from, uint64_t len, uint64_t off)
-{
-	for (uint64_t done = 0; done < len;) {
-		const ssize_t n = pwrite(fd, from + done, len - done, (off_t)(off + done));
-
-		if (n <= 0)
-			return n < 0 ? -errno : -EIO;
 		done += (uint64_t)n;
 	}
 	return 0;
@@ -186,8 +169,8 @@ int plain_write(int dir, const char *name, struct span text)
 	(void)discard_at(dir, part, 0);
 	fd = openat(dir, part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
 	rc = fd < 0 ? -errno : write_all(fd, text.p, text.len, 0);
-	if (rc == 0 && (fsync(fd) < 0 || renameat(dir, part, dir, name) < 0))
-		rc = -errno;
+	if (rc == 0)
+		rc = file_commit(fd, dir, part, name);
 	if (rc < 0)
 		(void)discard_at(dir, part, 0);
 	shut(fd);

@@ -30,13 +30,11 @@ const char *path_why(int rc);
 MUST_CHECK int dir_open(int dir, const char *name);
 MUST_CHECK int dir_make(int dir, const char *name); /* for its owner alone, unless it exists; opens it */
 MUST_CHECK int dir_remove(int dir, const char *name); /* with its files, if it has nothing else */
-MUST_CHECK int dir_sync(int dir);
 MUST_CHECK int plain_open(int dir, const char *name); /* a regular file, for reading */
 MUST_CHECK int plain_read(int dir, const char *name, uint32_t most, struct span *out); /* span_free() it */
 MUST_CHECK int plain_write(int dir, const char *name, struct span text); /* replaces it, whole and durably */
 MUST_CHECK int plain_measure(int dir, const char *name, struct stored *out);
 MUST_CHECK int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off);
-MUST_CHECK int write_all(int fd, const uint8_t *from, uint64_t len, uint64_t off);
 void span_free(struct span *s);
 
 /* --- target.c --- */

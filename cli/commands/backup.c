@@ -2,12 +2,12 @@
 #include "cli/commands/backup.h"
 
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/base/files.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -185,18 +185,6 @@ static bool cannot_write(const struct saving *s)
 	return fail("cannot write %s: %s", ctl_shown(s->path), err_text(-errno));
 }
 
-static bool write_all(const struct saving *s, struct span part)
-{
-	for (size_t done = 0; done < part.len;) {
-		const ssize_t n = write(s->fd, part.p + done, part.len - done);
-
-		if (n < 0)
-			return cannot_write(s);
-		done += (size_t)n;
-	}
-	return true;
-}
-
 /* If the parts end early, the image is found truncated afterwards. */
 static bool fetch(const struct saving *s, json_t *image)
 {
@@ -210,7 +198,7 @@ static bool fetch(const struct saving *s, json_t *image)
 		admin_put(image, "off", off);
 		reply = ask_hint(s, "backup-read", json_incref(image));
 		part = admin_get_hex(reply, "hex", buffer, PART_BYTES_MAX);
-		good = reply && write_all(s, part);
+		good = reply && (write_all(s->fd, part.p, part.len, off) == 0 || cannot_write(s));
 		more = part.len > 0;
 		off += part.len;
 		json_decref(reply);
@@ -221,14 +209,11 @@ static bool fetch(const struct saving *s, json_t *image)
 
 static bool put_in_place(const struct saving *s, const char *aside)
 {
-	char *copy = mem_printf("%s", s->path);
-	const int dir = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const bool good = (fsync(s->fd) == 0 && rename(aside, s->path) == 0 && (dir < 0 || fsync(dir) == 0)) ||
+	const int dir = parent_open(s->path);
+	const bool good = (file_commit(s->fd, AT_FDCWD, aside, s->path) == 0 && (dir < 0 || fsync(dir) == 0)) ||
 	                  cannot_write(s);
 
-	if (dir >= 0)
-		close(dir);
-	mem_free(copy);
+	shut(dir);
 	return good;
 }
 
@@ -261,8 +246,7 @@ static enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path)
 	aside = mem_printf("%s.XXXXXX", path);
 	s.fd = mkostemp(aside, O_CLOEXEC);
 	good = s.fd >= 0 ? save(&s, aside, &r) : cannot_write(&s);
-	if (s.fd >= 0)
-		close(s.fd);
+	shut(s.fd);
 	if (s.fd >= 0 && !good)
 		(void)unlink(aside);
 	mem_free(aside);

@@ -66,8 +66,7 @@ static bool is_snapshot(const char *path)
 	struct ioctl_origin o = {0};
 	const bool is = fd >= 0 && ioctl(fd, IOCTL_ORIGIN, &o) == 0 && (o.sharing & SHARING_SNAPSHOT);
 
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	return is;
 }
 

@@ -37,20 +37,6 @@ bool files_exist(const char *dir, const char *name)
 	return access(below(dir, name, path), F_OK) == 0;
 }
 
-static bool sync_parent(const char *path)
-{
-	char copy[PATH_BYTES];
-	int fd;
-	bool good;
-
-	below(path, NULL, copy);
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	good = fd >= 0 && fsync(fd) == 0;
-	if (fd >= 0)
-		close(fd);
-	return good;
-}
-
 bool files_make_dir(const char *path, unsigned mode)
 {
 	char part[PATH_BYTES];
@@ -61,53 +47,10 @@ bool files_make_dir(const char *path, unsigned mode)
 		if (path[i] != '/' && path[i] != '\0')
 			continue;
 		snprintf(part, sizeof(part), "%.*s", (int)i, path);
-		if (mkdir(part, wanted) < 0 ? errno != EEXIST : chmod(part, wanted) < 0 || !sync_parent(part))
+		if (mkdir(part, wanted) < 0 ? errno != EEXIST : chmod(part, wanted) < 0 || !parent_sync(part))
 			return fail("cannot make the directory %s: %s", part, err_text(-errno));
 	}
 	return true;
-}
-
-bool files_rename(const char *from, const char *to)
-{
-	return (rename(from, to) == 0 && sync_parent(to)) ||
-	       fail("cannot write %s: %s", to, err_text(-errno));
-}
-
-/* `like`: has the owner; may be NULL. */
-static bool write_whole(const char *path, const void *bytes, size_t len, unsigned mode, const struct stat *like)
-{
-	char aside[PATH_BYTES];
-	bool good;
-	int fd;
-
-	snprintf(aside, sizeof(aside), "%s.new", path);
-	fd = open(aside, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	errno = fd < 0 ? errno : ENOSPC; /* of a short write */
-	good = fd >= 0 && write(fd, bytes, len) == (ssize_t)len &&
-	       (!like || fchown(fd, like->st_uid, like->st_gid) == 0) && fchmod(fd, mode) == 0 &&
-	       fsync(fd) == 0;
-	if (!good)
-		fail("cannot write %s: %s", path, err_text(-errno));
-	if (fd >= 0)
-		close(fd);
-	return good && files_rename(aside, path);
-}
-
-bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
-{
-	return write_whole(path, bytes, len, mode, NULL);
-}
-
-bool files_replace(const char *path, const char *text)
-{
-	char *real = realpath(path, NULL);
-	struct stat st;
-	const bool good = real && stat(real, &st) == 0
-	                          ? write_whole(real, text, strlen(text), st.st_mode & ALLPERMS, &st)
-	                          : fail("cannot write %s: %s", path, err_text(-errno));
-
-	free(real);
-	return good;
 }
 
 char *files_read(const char *path)
@@ -122,8 +65,7 @@ char *files_read(const char *path)
 		mem_free(text);
 		text = NULL;
 	}
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	return text;
 }
 
@@ -139,7 +81,7 @@ void files_remove(const char *dir, const char *name)
 	char path[PATH_BYTES];
 
 	if (nftw(below(dir, name, path), remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0)
-		(void)sync_parent(path);
+		(void)parent_sync(path);
 }
 
 static uint64_t counted_bytes; /* nftw() passes no context */
@@ -180,8 +122,7 @@ static bool is_locked(const char *dir, bool wait)
 	const int fd = open(below(dir, "lock", path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	const bool held = fd >= 0 && (wait ? dir_lock_take(fd, LOCK_SH) : flock(fd, LOCK_SH | LOCK_NB)) < 0;
 
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	return held;
 }
 

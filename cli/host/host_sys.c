@@ -46,8 +46,7 @@ static bool source_for(const char *towards, char out[ADDR_TEXT_MAX])
 	found = fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
 	        getsockname(fd, (struct sockaddr *)&own, &len) == 0 &&
 	        inet_ntop(own.ss_family, bytes_of((struct sockaddr *)&own), out, ADDR_TEXT_MAX);
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	freeaddrinfo(to);
 	return found;
 }
@@ -271,8 +270,7 @@ static int try_port(const char *address, unsigned port)
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) < 0 ||
 	    bind(fd, at->ai_addr, at->ai_addrlen) < 0)
 		rc = at ? -errno : -EINVAL;
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	if (at)
 		freeaddrinfo(at);
 	return rc;

@@ -188,8 +188,7 @@ static int dial(const struct ctl *c, const char *directory)
 	    connect(fd, (const struct sockaddr *)&a, sizeof(a)) == 0)
 		return fd;
 	rc = -errno;
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	fail("%s: %s; %s", ctl_shown(a.sun_path), err_text(rc),
 	     rc == -EACCES
 	             ? "only root and the members of nbd_group may connect"

@@ -77,8 +77,7 @@ static size_t read_file(const char *path, off_t from, char *out, size_t size)
 	const int fd = open(path, O_RDONLY | O_CLOEXEC);
 	const ssize_t len = fd < 0 ? 0 : pread(fd, out, size - 1, from);
 
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	out[MAX(len, 0)] = '\0';
 	return (size_t)MAX(len, 0);
 }

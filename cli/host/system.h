@@ -1,6 +1,7 @@
 /* This machine: its address, files, system user and services. What returns false has said why. */
 #pragma once
 
+#include "cli/base/files.h"
 #include "cli/output/output.h"
 
 #include <sys/types.h>
@@ -38,10 +39,7 @@ bool host_port_is_used(const char *address, unsigned port); /* silent */
 /* --- files_sys.c --- */
 bool files_exist(const char *dir, const char *name); /* name NULL: `dir` itself */
 bool files_make_dir(const char *path, unsigned mode); /* missing parents are open to all */
-bool files_write(const char *path, const void *bytes, size_t len, unsigned mode); /* whole, and durably */
 char *files_read(const char *path);                     /* a text; mem_free() it */
-bool files_replace(const char *path, const char *text); /* durably; it keeps owner and mode, and stays a link */
-bool files_rename(const char *from, const char *to);  /* durably */
 void files_remove(const char *dir, const char *name); /* with all below it */
 /* False, silently, if it has more than lost+found and DISK_FORMATTING;
  * `one` is a name then. A missing directory is empty. */

@@ -1,6 +1,7 @@
 /* Runs sendmail and root's programs. No shell is involved, and a message is only ever their input. */
 #include "cli/notify/private.h"
 
+#include "cli/base/files.h"
 #include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -149,10 +150,8 @@ static bool run(const char *what, const char *const argv[], const char *input, s
 		snprintf(out->brief, sizeof(out->brief), "%s cannot be started: %s", what, err_text(-errno));
 	else if (!ends_well(pid, what, out))
 		take_output(output, out);
-	if (in >= 0)
-		close(in);
-	if (output >= 0)
-		close(output);
+	shut(in);
+	shut(output);
 	return !out->brief[0];
 }
 

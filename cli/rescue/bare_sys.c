@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/base/files.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
@@ -64,8 +65,7 @@ static uint64_t file_size(struct disk_file *f)
 
 static void close_file(struct disk_file *f)
 {
-	if (f->fd >= 0)
-		close(f->fd);
+	shut(f->fd);
 	mem_free(f);
 }
 
@@ -272,8 +272,7 @@ void bare_close(struct bare *b)
 	kv_close(b->kv);
 	notes_free(&b->notes);
 	mem_free(b->data_dir);
-	if (b->lock >= 0)
-		close(b->lock);
+	shut(b->lock);
 }
 
 const char *bare_trouble(const struct bare *b)

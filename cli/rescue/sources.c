@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/base/files.h"
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
 #include "common/server/data_dir.h"
@@ -252,8 +253,7 @@ void sources_close(struct rescue *r)
 	if (r->catalog)
 		catalog_close(r->catalog);
 	kv_close(r->kv);
-	if (r->catalog_lock >= 0)
-		close(r->catalog_lock);
+	shut(r->catalog_lock);
 	catalog_reply_fini(&r->reply);
 	mem_free(r->catalog_path);
 	mem_free(r->newer_path);

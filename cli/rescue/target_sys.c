@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "cli/base/files.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 
@@ -75,10 +76,8 @@ void target_close(struct target *t)
 {
 	if (!t->temporary)
 		return;
-	if (t->open_fd >= 0)
-		close(t->open_fd);
-	if (t->top >= 0)
-		close(t->top);
+	shut(t->open_fd);
+	shut(t->top);
 	mem_free(t->temporary);
 }
 
@@ -126,8 +125,7 @@ int target_enter(struct target *t, const struct folder *f)
 	mem_free(chain);
 	if (fd < 0)
 		return fd;
-	if (t->open_fd >= 0)
-		close(t->open_fd);
+	shut(t->open_fd);
 	t->open = f;
 	t->open_fd = fd;
 	return fd;

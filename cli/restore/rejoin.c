@@ -199,9 +199,9 @@ static bool prepare(struct rejoin *j)
 static bool append(const char *path, const char *text)
 {
 	FILE *f = fopen(path, "ae");
-	const bool good = f && fputs(text, f) >= 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
+	const bool good = f && fputs(text, f) >= 0;
 
-	return f && fclose(f) == 0 && good;
+	return f && stream_close_synced(f) && good;
 }
 
 /* With a configuration in which it alone votes, a new directory would be a cluster of its own. The machine of

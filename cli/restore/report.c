@@ -1,6 +1,7 @@
 /* What a restore tells: the report with a line for each uncertain file, and the summary. */
 #include "cli/restore/restore.h"
 
+#include "cli/base/files.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
@@ -72,9 +73,8 @@ void restore_report_add(struct restore_report *r, const struct restore_item *ite
 
 bool restore_report_close(struct restore_report *r)
 {
-	bool good = fflush(r->file) == 0 && !ferror(r->file) && fsync(fileno(r->file)) == 0;
+	const bool good = stream_close_synced(r->file);
 
-	good = fclose(r->file) == 0 && good;
 	r->file = NULL;
 	return good || fail("cannot write the report: %s", err_text(-errno));
 }

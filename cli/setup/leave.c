@@ -2,6 +2,7 @@
  * nothing, since its ids and keys are the original's. */
 #include "cli/setup/setup.h"
 
+#include "cli/base/files.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/config/front_keys.h"
@@ -67,8 +68,7 @@ static bool mount_is_unused(const struct config *server)
 		return fail("programs use %s, and would lose their files: move virtual machines away "
 		            "first; fuser -vm %s lists them", server->mount, server->mount);
 	fd = open(server->mount, O_PATH | O_CLOEXEC);
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	pid = files_in_use(server->directory) ? files_opened_by(server->mount) : 0;
 	return !pid || fail("process %d has a file of %s open, and would lose it: move virtual machines "
 	                    "away first", pid, server->mount);

@@ -1,4 +1,5 @@
 #include "cli/setup/setup.h"
+#include "cli/base/files.h"
 #include "cli/host/hardware.h"
 
 #include "common/base/clock.h"
@@ -54,8 +55,7 @@ bool setup_lock(struct setup *s)
 
 void setup_unlock(struct setup *s)
 {
-	if (s->lock >= 0)
-		close(s->lock);
+	shut(s->lock);
 	s->lock = -1;
 }
 

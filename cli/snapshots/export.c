@@ -389,15 +389,6 @@ static bool open_part(struct export *e)
 	return true;
 }
 
-/* NFS and some others rename only without flags. */
-static int give_name(const struct export *e)
-{
-	if (renameat2(e->dir, e->part, e->dir, e->name, RENAME_NOREPLACE) < 0 &&
-	    (errno != EINVAL || renameat(e->dir, e->part, e->dir, e->name) < 0))
-		return -errno;
-	return fsync(e->dir) < 0 && errno != EINVAL ? -errno : 0;
-}
-
 static bool write_image(struct export *e, const char *what)
 {
 	struct copying job = {.what = what, .from = e->new.fd, .to = e->fd, .ranges = &e->ranges,
@@ -408,7 +399,7 @@ static bool write_image(struct export *e, const char *what)
 	if (rc == 0)
 		rc = qcow2_finish(&e->image, e->fd);
 	if (rc == 0)
-		rc = give_name(e);
+		rc = file_publish(e->dir, e->part, e->name);
 	if (rc == 0)
 		return true;
 	(void)discard_at(e->dir, e->part, 0);

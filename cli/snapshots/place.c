@@ -20,12 +20,6 @@ const char *shown(const char *dir, const char *name)
 	return out;
 }
 
-void shut(int fd)
-{
-	if (fd >= 0)
-		close(fd);
-}
-
 /* --- places --- */
 
 bool fail_path(const char *given, int rc)

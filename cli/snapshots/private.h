@@ -114,7 +114,6 @@ struct names {
 /* For a path that is not there, or with rc 0 on no mount. It may be one as status prints it. */
 bool fail_path(const char *given, int rc);
 const char *shown(const char *dir, const char *name); /* both as one path; lives until the fourth call after */
-void shut(int fd);                                    /* if it is one */
 
 enum ctl_exit place_run(struct ctl *c, const char *given,
                         enum ctl_exit (*run)(struct ctl *c, const struct place *p));

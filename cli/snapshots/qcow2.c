@@ -77,15 +77,8 @@ struct out {
 
 static void put(struct out *o, uint64_t cluster, const uint8_t *bytes, uint64_t len)
 {
-	for (uint64_t done = 0; o->rc == 0 && done < len;) {
-		const off_t at = (off_t)((cluster << o->q->bits) + done);
-		const ssize_t n = pwrite(o->fd, bytes + done, len - done, at);
-
-		if (n <= 0)
-			o->rc = n < 0 ? -errno : -EIO;
-		else
-			done += (uint64_t)n;
-	}
+	if (o->rc == 0)
+		o->rc = write_all(o->fd, bytes, len, cluster << o->q->bits);
 }
 
 static void put_mapping(struct out *o)

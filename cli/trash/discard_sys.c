@@ -1,5 +1,6 @@
 #include "cli/trash/discard.h"
 
+#include "cli/base/files.h"
 #include "common/wire/ioctls.h"
 
 #include <dirent.h>
@@ -48,8 +49,7 @@ int discard_at(int dir, const char *name, int flags)
 	mark.undo = 1;
 	if (rc < 0 && marked)
 		(void)ioctl(fd, IOCTL_DISCARD, &mark);
-	if (fd >= 0)
-		close(fd);
+	shut(fd);
 	errno = error;
 	return rc;
 }
