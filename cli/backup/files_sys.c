@@ -1,7 +1,7 @@
 /* Files in places where others may have put links. */
 #include "cli/backup/private.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>

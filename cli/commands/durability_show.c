@@ -1,7 +1,7 @@
 /* durability show: the groups as the leader knows them, and what their writers say. */
 #include "cli/commands/durability.h"
-#include "cli/host/system.h"
 
+#include "cli/mount/path.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 

@@ -1,7 +1,7 @@
 /* file show: what the catalog and the core servers know of a file. */
 #include "cli/commands/durability.h"
-#include "cli/host/system.h"
 
+#include "cli/mount/path.h"
 #include "common/base/mem.h"
 
 #include <stdio.h>

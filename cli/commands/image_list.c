@@ -1,6 +1,6 @@
 /* image list: the leader's pages of files, chosen, sorted and added up. */
 #include "cli/commands/commands.h"
-#include "cli/host/system.h"
+#include "cli/mount/path.h"
 #include "cli/rpc/machines.h"
 
 #include "common/base/mem.h"

@@ -4,14 +4,13 @@
 
 #include "cli/host/nbd.h"
 #include "cli/host/system.h"
+#include "cli/mount/calls.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "common/wire/ioctls.h"
 
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -63,8 +62,7 @@ static bool is_snapshot(const char *path)
 	struct stat st;
 	const bool may_be = stat(path, &st) == 0 && S_ISREG(st.st_mode) && !(st.st_mode & 0222);
 	const int fd = may_be ? open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
-	struct ioctl_origin o = {0};
-	const bool is = fd >= 0 && ioctl(fd, IOCTL_ORIGIN, &o) == 0 && (o.sharing & SHARING_SNAPSHOT);
+	const bool is = fd >= 0 && call_is_snapshot(fd);
 
 	shut(fd);
 	return is;

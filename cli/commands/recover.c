@@ -1,8 +1,8 @@
 /* file recover: what is left of a file that lost two of its three replicas, and the word that this is
  * accepted. */
 #include "cli/commands/durability.h"
-#include "cli/host/system.h"
 
+#include "cli/mount/path.h"
 #include "common/base/mem.h"
 
 #include <stdio.h>

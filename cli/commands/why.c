@@ -1,7 +1,7 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
 #include "cli/commands/durability.h"
 #include "cli/commands/why.h"
-#include "cli/host/system.h"
+#include "cli/mount/path.h"
 
 #include "common/admin/status/problems.h"
 #include "common/base/mem.h"

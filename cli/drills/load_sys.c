@@ -2,7 +2,7 @@
  * catalog. No page is written twice, so at the end every confirmed write can be compared. */
 #include "cli/drills/private.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 
 #include <fcntl.h>
 #include <linux/magic.h>

@@ -1,6 +1,7 @@
 #include "cli/host/nbd.h"
 
 #include "cli/host/system.h"
+#include "cli/mount/path.h"
 #include "common/base/mem.h"
 
 #include <ctype.h>

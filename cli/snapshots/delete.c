@@ -1,7 +1,7 @@
 /* snapshot delete. */
 #include "cli/snapshots/private.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 
 /* The name goes first, and at once: a guest must never be rolled back to some of its disks. What an interrupted
  * command leaves is listed as "deleted.NUMBER", and can be deleted by that name. */

@@ -1,7 +1,7 @@
 /* snapshot diff and snapshot export. */
 #include "cli/snapshots/chain.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 
 static const struct command_option option_since = {.name = "since", .has_value = true};
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};

@@ -1,7 +1,7 @@
 /* Paths and names, and what lies below .snapshots. */
 #include "cli/snapshots/private.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 #include "common/base/text.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  * can be repeated, also with another snapshot. */
 #include "cli/snapshots/private.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 #include "common/base/clock.h"
 
 #include <signal.h>

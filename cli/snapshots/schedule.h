@@ -48,7 +48,6 @@ bool is_too_early(int rc); /* that has failed since the upgrade from 0.3.0 is no
 /* Adds those in and below `dir`, but at most `most` of each project. For root. founds_free() it in any case. */
 MUST_CHECK int schedules_find(int dir, bool of_cluster, unsigned most, struct founds *out);
 void founds_free(struct founds *all);
-json_t *mounts_of_root(void); /* the places of this machine's datastores that root has mounted for writing */
 
 /* --- turn.c --- */
 

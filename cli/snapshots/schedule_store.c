@@ -3,10 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/project.h"
-#include "common/config/mount_type.h"
 
-#include <mntent.h>
-#include <sys/ioctl.h>
 #include <sys/xattr.h>
 
 #define XATTR_NAMES_BYTES 65536
@@ -140,10 +137,10 @@ uint64_t machine_time_s(void)
 
 static int ask_page(int dir, struct ioctl_schedules *q)
 {
-	if (ioctl(dir, IOCTL_SCHEDULES, q) < 0)
-		return -errno;
-	if (q->refusal)
-		return REFUSAL((int)q->refusal);
+	const int rc = call_schedules(dir, q);
+
+	if (rc < 0)
+		return rc;
 	return q->bytes < SCHEDULE_PAGE_HEAD_BYTES || q->bytes > sizeof(q->page) ? -EIO : 0;
 }
 
@@ -214,20 +211,4 @@ void founds_free(struct founds *all)
 	while (all->n > 0)
 		mem_free(all->at[--all->n].path);
 	mem_free(all->at);
-}
-
-/* A user can give a FUSE mount any type and source, but not root's id. */
-json_t *mounts_of_root(void)
-{
-	FILE *f = setmntent("/proc/self/mounts", "r");
-	json_t *places = json_array();
-	const struct mntent *m;
-
-	while (f && (m = getmntent(f)))
-		if (mount_is_ours(m->mnt_type, m->mnt_fsname) && hasmntopt(m, "user_id=0") &&
-		    hasmntopt(m, "rw"))
-			json_array_append_new(places, json_string_nocheck(m->mnt_dir));
-	if (f)
-		endmntent(f);
-	return places;
 }

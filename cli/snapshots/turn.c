@@ -2,7 +2,7 @@
  * oldest. It goes by their number and never by their age, so no clock's jump makes them old. */
 #include "cli/snapshots/schedule.h"
 
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 #include "common/base/text.h"
 
 #include <ctype.h>

@@ -2,6 +2,7 @@
 #include "cli/trash/private.h"
 
 #include "cli/host/system.h"
+#include "cli/mount/path.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,9 +1,11 @@
 /* The mount's ioctls, and their refusals in words. */
-#include "cli/snapshots/private.h"
+#include "cli/mount/calls.h"
 
 #include "common/base/text.h"
 
+#include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 
 const char *call_why(int rc)
 {
@@ -107,6 +109,18 @@ int call_snapshot(int dir, struct ioctl_snapshot *request)
 {
 	request->refusal = request->which = request->server = 0;
 	return call(dir, IOCTL_SNAPSHOT, request, &request->refusal);
+}
+
+int call_schedules(int dir, struct ioctl_schedules *request)
+{
+	return call(dir, IOCTL_SCHEDULES, request, &request->refusal);
+}
+
+bool call_is_snapshot(int fd)
+{
+	struct ioctl_origin o = {0};
+
+	return ioctl(fd, IOCTL_ORIGIN, &o) == 0 && (o.sharing & SHARING_SNAPSHOT);
 }
 
 int call_fence(int fd, server_id_t *open_at)

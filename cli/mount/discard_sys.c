@@ -1,4 +1,4 @@
-#include "cli/trash/discard.h"
+#include "cli/mount/discard.h"
 
 #include "cli/base/files.h"
 #include "common/wire/ioctls.h"

@@ -1,5 +1,7 @@
 /* Lists of byte ranges of a file. */
-#include "cli/snapshots/private.h"
+#include "cli/mount/calls.h"
+
+#include "common/base/mem.h"
 
 void ranges_add(struct ranges *r, uint64_t off, uint64_t len, bool data)
 {

@@ -1,8 +1,9 @@
 /* Which file of the datastore a path on this machine means. Only the text of the path is used: a call on a
  * mount whose cluster is away would hang. */
-#include "cli/host/system.h"
+#include "cli/mount/path.h"
 
 #include "common/base/mem.h"
+#include "common/base/project.h"
 #include "common/config/mount_type.h"
 
 #include <limits.h>
@@ -116,4 +117,20 @@ char *ctl_path_on_mount(const char *path)
 	if (f)
 		endmntent(f);
 	return out;
+}
+
+/* A user can give a FUSE mount any type and source, but not root's id. */
+json_t *mounts_of_root(void)
+{
+	FILE *f = setmntent("/proc/self/mounts", "r");
+	json_t *places = json_array();
+	const struct mntent *m;
+
+	while (f && (m = getmntent(f)))
+		if (mount_is_ours(m->mnt_type, m->mnt_fsname) && hasmntopt(m, "user_id=0") &&
+		    hasmntopt(m, "rw"))
+			json_array_append_new(places, json_string_nocheck(m->mnt_dir));
+	if (f)
+		endmntent(f);
+	return places;
 }
