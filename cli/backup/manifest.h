@@ -3,7 +3,7 @@
  * Anybody may have written that file. All names in a parsed manifest are single parts of a path. */
 #pragma once
 
-#include "cli/snapshots/private.h"
+#include "cli/snapshots/snapshots.h"
 #include "common/tls/digest.h"
 
 #define RUN_NAME_BYTES sizeof("2031-03-05T010000Z") /* when it began; later runs of a guest sort behind */

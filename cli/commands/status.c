@@ -2,7 +2,7 @@
 #include "cli/cert/cert.h"
 #include "cli/commands/project.h"
 
-#include "cli/commands/backup.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/drill.h"
 #include "cli/commands/durability.h"
 #include "cli/trash/trash.h"
@@ -221,6 +221,22 @@ static void print_remedies(const struct cluster_status *status)
 			printf("to do:    %s: %s\n", p->text, p->remedy);
 }
 
+static void print_backup(const struct cluster_status *status)
+{
+	const json_t *b = status_section(status, "backup"), *nightly = status_section(status, "guest_backups");
+	const uint64_t guests = ctl_number(nightly, "guests"), jobs = ctl_number(nightly, "jobs");
+
+	if (ctl_number(b, "time_ms"))
+		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
+		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, ctl_number(b, "age_seconds")),
+		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
+	else if (b)
+		puts("backup:   no core server has a backup of the catalog yet");
+	if (nightly)
+		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
+		       guests, guests == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
+}
+
 static void print_status(const struct cluster_status *status)
 {
 	const json_t *files = status_section(status, "files");
@@ -244,7 +260,7 @@ static void print_status(const struct cluster_status *status)
 	if (status->has.catalog_bytes)
 		printf("catalog:  %s of %s\n", ctl_size_text(status->catalog_used),
 		       ctl_size_text(status->catalog_bytes));
-	ctl_print_backup(status);
+	print_backup(status);
 	if (status_section(status, "io"))
 		ctl_print_io(status->other);
 	if (status->has.safety)

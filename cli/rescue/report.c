@@ -5,10 +5,11 @@
 #include <stdarg.h>
 #include <unistd.h>
 
+#include "cli/rescue/report.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "cli/commands/backup.h"
+#include "cli/commands/commands.h"
 
 #define LISTED_MAX 20
 #define PROGRESS_ON_TERMINAL (200 * NSEC_MSEC)
@@ -44,6 +45,18 @@ static const struct {
 	{REMARK_NAME_NOTED, CERTAIN, "its name is the one it had when it was last written"},
 	{REMARK_NAME_TAKEN, CERTAIN, "a younger file has its name, or the target refuses that"},
 };
+
+const char *ctl_image_text(const struct catalog_image *im)
+{
+	static char text[256];
+	const uint64_t now = clock_wall();
+
+	snprintf(text, sizeof(text), "cluster %" PRIu64 " as of %s (%s ago): %" PRIu64 " files, incarnation %"
+	         PRIu64 ", log index %" PRIu64, im->cluster, date_text(DATE_ZONE, im->wall / NSEC_MSEC),
+	         age_text(AGE_ELAPSED, (now - MIN(im->wall, now)) / NSEC_SEC), im->files,
+	         im->incarnation, im->index);
+	return text;
+}
 
 static void end_progress(struct rescue *r)
 {

@@ -6,7 +6,7 @@
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/server/admin.h"
-#include "cli/commands/backup.h"
+#include "cli/commands/commands.h"
 #include "cli/host/system.h"
 
 #include <unistd.h>

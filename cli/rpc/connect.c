@@ -32,9 +32,11 @@ enum ctl_exit ctl_with_cluster(struct ctl *c, unsigned flags,
 	if (rc < 0) {
 		const bool unset = rc == -ENOENT && !c->config_given;
 
-		return fail_with(CTL_FAILED, "%s; %s--config names the cluster's file", why,
-		                 unset ? "if this machine is in no cluster yet, distcloud bootstrap begins one and "
-		                         "distcloud join enters one; otherwise " : "");
+		return fail_with(
+			CTL_FAILED, "%s; %s--config names the cluster's file", why,
+			unset ? "if this machine is in no cluster yet, distcloud bootstrap begins one and "
+				"distcloud join enters one; otherwise "
+			      : "");
 	}
 	for (unsigned i = 0; i < config.doubts; i++)
 		ctl_warn("%s", config.doubt[i]);

@@ -2,6 +2,7 @@
 #include "cli/snapshots/chain.h"
 
 #include "cli/mount/discard.h"
+#include "cli/snapshots/private.h"
 
 static const struct command_option option_since = {.name = "since", .has_value = true};
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};

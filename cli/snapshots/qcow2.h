@@ -5,7 +5,7 @@
  * the L1 table. */
 #pragma once
 
-#include "cli/snapshots/private.h"
+#include "cli/snapshots/snapshots.h"
 
 #define QCOW2_SECTOR_BYTES 512u   /* QEMU knows no other sizes of a disk than multiples of it */
 #define QCOW2_BACKING_MAX 1023u

@@ -31,7 +31,7 @@ from cluster import Cluster, Failure, main_guard, mounts, run, wait_for
 from drill.guard import expect, step
 
 NOBODY = 65534
-SERVICE = re.search(r"(?m)^ExecStart=\S+ (.*)$", read(f"{folders.SOURCE}/cli/distcloud-schedules.service.in").decode())[1].split()
+SERVICE = re.search(r"(?m)^ExecStart=\S+ (.*)$", read(f"{folders.SOURCE}/cli/systemd/distcloud-schedules.service.in").decode())[1].split()
 FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 SKIPPED = 77
 # No test may see the hour change. So the servers' clocks begin at ten past noon, or else it waits for the next hour.

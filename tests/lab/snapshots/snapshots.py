@@ -576,7 +576,7 @@ def schedules(cluster):
     warns(cluster, "schedule-failed", "/my vm-1")
     expect("a failed turn deletes nothing", names(cluster, vm) == sorted(disk.taken))
     os.rename(disk.at() + ".rollback", disk.at())
-    service = read(f"{folders.SOURCE}/cli/distcloud-snapshot@.service.in").decode()
+    service = read(f"{folders.SOURCE}/cli/systemd/distcloud-snapshot@.service.in").decode()
     command(cluster, *[vm if word == "%f" else word for word in re.search(r"(?m)^ExecStart=\S+ (.*)$", service)[1].split()])
     is_quiet(cluster)
 

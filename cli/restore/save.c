@@ -1,5 +1,5 @@
-/* catalog save, catalog verify, and the line about backups in status. */
-#include "cli/commands/backup.h"
+/* catalog save and catalog verify. */
+#include "cli/commands/commands.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/base/files.h"
+#include "cli/rescue/report.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -15,34 +16,6 @@
 #define LOOK_EVERY (50 * NSEC_MSEC)
 #define ANSWER_WITHIN NSEC_SEC
 #define PART_BYTES_MAX (1u << 20)
-
-const char *ctl_image_text(const struct catalog_image *im)
-{
-	static char text[256];
-	const uint64_t now = clock_wall();
-
-	snprintf(text, sizeof(text), "cluster %" PRIu64 " as of %s (%s ago): %" PRIu64 " files, incarnation %"
-	         PRIu64 ", log index %" PRIu64, im->cluster, date_text(DATE_ZONE, im->wall / NSEC_MSEC),
-	         age_text(AGE_ELAPSED, (now - MIN(im->wall, now)) / NSEC_SEC), im->files,
-	         im->incarnation, im->index);
-	return text;
-}
-
-void ctl_print_backup(const struct cluster_status *status)
-{
-	const json_t *b = status_section(status, "backup"), *nightly = status_section(status, "guest_backups");
-	const uint64_t guests = ctl_number(nightly, "guests"), jobs = ctl_number(nightly, "jobs");
-
-	if (ctl_number(b, "time_ms"))
-		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
-		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, ctl_number(b, "age_seconds")),
-		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
-	else if (b)
-		puts("backup:   no core server has a backup of the catalog yet");
-	if (nightly)
-		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
-		       guests, guests == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
-}
 
 static enum ctl_exit show(const struct ctl *c, const char *path, const char *what,
                           const struct catalog_image *im)
