@@ -12,6 +12,7 @@ An area's rooms.txt has these sections. A line is a name, then its job or reason
   [requests]    Structs, or single fields (rpc.done), that carry the arguments and results of one request. The
                 caller fills them in and the callee answers, so they belong to whichever room has the request.
                 State that outlives a request does not belong here.
+  [unchecked]   The entry `fields` leaves out the check of writes, for an area without lasting state.
 
 An entry of [callbacks] or [requests] that nothing needs is a breach, too.
 
@@ -45,7 +46,7 @@ from collections import defaultdict, namedtuple
 from c_writes import Area, Body, Source
 
 TOP = "top"
-SECTIONS = ("rooms", "callbacks", "requests")
+SECTIONS = ("rooms", "callbacks", "requests", "unchecked")
 NAME = re.compile(r"(?<![\w.>])[A-Za-z_]\w*")
 CALLED = re.compile(r"(?<![\w.>])\w+(?=\()")
 PASSED = re.compile(r"(?<=[ (])\w+_\w+(?=[,;)])")
@@ -290,7 +291,10 @@ def print_writers(plan, prefix):
 
 def check(plan, objects):
     failed, summary = list(plan.errors), []
-    for kind, (breaches, errors) in ("calls", check_calls(plan, objects)), ("fields", check_writes(plan)):
+    results = {"calls": check_calls(plan, objects)}
+    if "fields" not in plan.entries["unchecked"]:
+        results["fields"] = check_writes(plan)
+    for kind, (breaches, errors) in results.items():
         failed += errors + [line for name in sorted(breaches) for line in breaches[name]]
         summary.append(f"{len(breaches)} {kind} in breach")
     unbuilt = sum(s.path not in objects for s in plan.names)
@@ -308,7 +312,8 @@ def main(words):
     parser.add_argument("--writers", nargs="?", const="", help="! marks a breach, r a field of a request")
     args = parser.parse_args(words)
     root = os.path.realpath(args.root)
-    areas = args.areas or sorted(os.path.dirname(p) for p in glob.glob("*/*/rooms.txt", root_dir=root))
+    areas = args.areas or sorted(os.path.dirname(p) for depth in ("*", "*/*")
+                                 for p in glob.glob(f"{depth}/rooms.txt", root_dir=root))
     plans = [Plan(root, os.path.normpath(area)) for area in areas]
     if args.writers is not None:
         for plan in plans:

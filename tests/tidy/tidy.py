@@ -5,6 +5,7 @@ usage: tidy.py ROOT COMPILE_COMMANDS_JSON
 """
 
 import collections
+import functools
 import json
 import os
 import re
@@ -22,9 +23,9 @@ BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
                             r'netdb)\.h>')
 SERVERS = ("core-server", "access-server", "hint-server")
-# distcloud rescue reads the disks of core servers, and distcloud check the maps that they have noted
-READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c", "cli/host/hardware_sys.c")
-CLI_LAYERS = ("base", "rpc", "output", "host", "cert", "network", "trash", "commands", "setup", "rescue", "restore")  # bottom up
+# Rescue and restore read the catalog. Rescue also reads the disks of core servers, and check the maps noted there.
+MAY_INCLUDE = {"hint-server": ("cli/rescue/", "cli/restore/"),
+               "core-server": ("cli/rescue/bare.h", "cli/rescue/bare_sys.c", "cli/host/hardware_sys.c")}
 
 
 def listed(root, *what):
@@ -55,10 +56,37 @@ def is_dispatch(body):
     return sum("case " in line for line in body) * 4 >= len(body)
 
 
-def cli_layer(path):
-    """The files directly in cli/, and any other folder, stand above those of the list."""
-    folder = path.split("/")[1]
-    return CLI_LAYERS.index(folder) if folder in CLI_LAYERS else len(CLI_LAYERS)
+@functools.cache
+def cli_layers(root):
+    """The folders of cli/, from the bottom up. That of the files directly in it is "."."""
+    with open(os.path.join(root, "cli/rooms.txt")) as f:
+        return re.findall(r"^(\S+)/ ", f.read(), re.M)
+
+
+def cli_folder(path):
+    return path.split("/")[1] if path.count("/") > 1 else "."
+
+
+def check_cli(root, path, raw):
+    layers, folder = cli_layers(root), cli_folder(path)
+    if folder not in layers:
+        yield 1, "its folder is not in cli/rooms.txt"
+        return
+    for number, line in enumerate(raw.split("\n"), 1):
+        if folder != "base" and re.search(r"\bstrftime\s*\(", line):
+            yield number, "formats a date: use cli/base/times.h"
+        if folder != "base" and '"distcloud: ' in line:
+            yield number, "prints a message by itself: use cli/base/fail.h"
+        found = re.match(r'#include "(([^"/]+)/[^"]+)"', line)
+        if not found:
+            continue
+        header, top = found.groups()
+        if top in SERVERS and not path.startswith(MAY_INCLUDE.get(top, ())):
+            yield number, "includes a server's header: move what both need to common/"
+        if top == "cli" and cli_folder(header) not in layers[:layers.index(folder) + 1]:
+            yield number, "includes a header of a higher folder: see cli/rooms.txt"
+        if header.endswith("private.h") and os.path.dirname(header) != os.path.dirname(path):
+            yield number, "includes another folder's private.h"
 
 
 def check_layers(path, text, raw):
@@ -76,16 +104,12 @@ def check_layers(path, text, raw):
         if not found:
             continue
         other = found.group(1).split("/")[0]
-        if top == other == "cli" and cli_layer(found.group(1)) > cli_layer(path):
-            yield number, "includes a header of a higher folder: see cli/README.md"
         if top == "common" and other in SERVERS:
             yield number, "common includes a server's header"
         if top in SERVERS and other in SERVERS and other != top:
             yield number, "a server includes another server's header"
         if top in ("common", *SERVERS) and other == "cli":
             yield number, "includes a header of the command, which stands above the servers"
-        if top == "cli" and other in SERVERS and other != "hint-server" and path not in READS_STORES:
-            yield number, "the command includes a header of the core or access server"
     _ = text
 
 
@@ -184,6 +208,8 @@ def main():
         with open(os.path.join(root, p)) as f:
             raw = f.read()
         found += [(p, number, what) for number, what in check_file(p, raw)]
+        if p.startswith("cli/"):
+            found += [(p, number, what) for number, what in check_cli(root, p, raw)]
     for p, number, what in found:
         print(f"{p}:{number}: {what}")
     print(f"{len(paths)} files, {len(found)} breaches")
