@@ -41,13 +41,13 @@ int rpc_try_leader(struct ctl *c, const struct admin_verb *verb, const void *in,
 	return decode(verb, rc, json, out, refusal);
 }
 
-bool rpc_call_leader(struct ctl *c, const struct admin_verb *verb, const void *in, void *out)
+bool rpc_call_leader(struct ctl *c, const char *about, const struct admin_verb *verb, const void *in, void *out)
 {
 	struct admin_refusal refusal;
 	const int rc = rpc_try_leader(c, verb, in, out, &refusal);
 
 	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s\n", refusal.error);
+		fail("%s%s%s", about ? about : "", about ? ": " : "", refusal.error);
 	return rc == 0;
 }
 

@@ -11,7 +11,9 @@
 
 /* Asks the leader through the first hint server that answers, until c->timeout is over. False: it has said why
  * there is no answer, or what the refusal was. */
-#define CALL_LEADER(c, id, in, out) rpc_call_leader(c, VERB_CALL(id, in, out))
+#define CALL_LEADER(c, id, in, out) CALL_LEADER_ABOUT(c, NULL, id, in, out)
+/* The same, and `about` and a colon stand before a refusal. */
+#define CALL_LEADER_ABOUT(c, about, id, in, out) rpc_call_leader(c, about, VERB_CALL(id, in, out))
 /* The same with 0 or an error. With -EREMOTEIO nothing is printed, and *refusal says why the leader refused. */
 #define TRY_LEADER(c, id, in, out, refusal) rpc_try_leader(c, VERB_CALL(id, in, out), refusal)
 /* Asks a hint server that hears a leader, or else any. False: it has said why. */
@@ -32,7 +34,8 @@
 
 typedef void rpc_each_fn(struct ctl *c, const struct status_server *server, void *reply, void *ctx);
 
-bool rpc_call_leader(struct ctl *c, const struct admin_verb *verb, const void *in, void *out);
+bool rpc_call_leader(struct ctl *c, const char *about, const struct admin_verb *verb, const void *in,
+                     void *out);
 int rpc_try_leader(struct ctl *c, const struct admin_verb *verb, const void *in, void *out,
                    struct admin_refusal *refusal);
 bool rpc_call_monitor(struct ctl *c, const struct admin_verb *verb, const void *in, void *out);
