@@ -74,7 +74,7 @@ static bool get_mode(struct ctl *c, enum tls_mode *mode, bool *own)
 	ca.len = admin_get_hex(certs, "ca", ca.der, sizeof(ca.der)).len;
 	*mode = cert_mode_of(certs) == TLS_MODE_UNKNOWN ? TLS_OFF : cert_mode_of(certs);
 	*own = ring->name.kind == SERVER_ADMIN && tls_cert_eq(&ca, &ring->trust.ca) &&
-	       cert_from_json(row).state != CERT_STATE_REVOKED;
+	       cert_from_json(ctl_arena(), row).state != CERT_STATE_REVOKED;
 	json_decref(certs);
 	return certs != NULL;
 }
@@ -105,7 +105,6 @@ static bool make_ca(struct ctl *c)
 		     "command", status->leader);
 	made = json_object_get(answer, "ca") && set_mode(c, TLS_OFFERED, json_object_get(answer, "ca"));
 	json_decref(answer);
-	status_free(status);
 	return made;
 }
 

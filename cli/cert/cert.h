@@ -32,7 +32,7 @@ bool cert_restart(const struct ctl *c,
 struct cert_view {
 	enum tls_mode mode;
 	uint64_t version;
-	struct cert_list certs; /* also of each server that has none */
+	struct status_cert_list certs; /* also of each server that has none */
 	json_t *shown;          /* the answers, joined for printing; it has the texts of `certs` */
 };
 

@@ -94,7 +94,6 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 		     "(how-to/replace-the-ca.md in the manual)");
 	json_decref(recorded);
 	json_decref(args);
-	status_free(status);
 	return signing.done;
 }
 

@@ -31,7 +31,6 @@ void cert_view_free(struct cert_view *view)
 {
 	if (!view)
 		return;
-	certs_free(&view->certs);
 	json_decref(view->shown);
 	mem_free(view);
 }
@@ -59,7 +58,7 @@ static void add_server(json_t *view, const struct status_server *server)
 		json_array_append_new(json_object_get(view, "certs"), row);
 	}
 	admin_put_text(row, "server", server_state_text(server));
-	json_object_set(row, "tls", json_object_get(server->other, "tls"));
+	json_object_set(row, "tls", (json_t *)server->tls.decoded_from);
 }
 
 /* Takes over `shown`. */
@@ -70,9 +69,9 @@ static struct cert_view *read_view(json_t *shown)
 	size_t i;
 
 	json_array_foreach(json_object_get(shown, "certs"), i, row) {
-		const struct status_cert cert = cert_from_json(row);
+		const struct status_cert cert = cert_from_json(ctl_arena(), row);
 
-		LIST_ADD(&view.certs, mem_dup(&cert, sizeof(cert)));
+		LIST_APPEND(ctl_arena(), &view.certs, arena_dup(ctl_arena(), &cert, sizeof(cert)));
 	}
 	return mem_dup(&view, sizeof(view));
 }
@@ -113,7 +112,6 @@ struct cert_view *ctl_cert_view(struct ctl *c)
 		return NULL;
 	ctl_add_releases(c, status);
 	view = view_of(c, status);
-	status_free(status);
 	return view;
 }
 
@@ -236,8 +234,8 @@ void ctl_add_tls(struct ctl *c, struct cluster_status *status)
 	struct cert_view *view = NULL;
 
 	FOR_EACH_IN(s, &status->servers)
-		has_ca |= json_object_get(s->other, "tls") &&
-		          cert_mode_of(json_object_get(s->other, "tls")) != TLS_OFF;
+		has_ca |= (json_t *)s->tls.decoded_from &&
+		          cert_mode_of((json_t *)s->tls.decoded_from) != TLS_OFF;
 	if (has_ca && status->level >= LEVEL_TLS && !(view = view_of(c, status)))
 		return;
 	admin_put_text(status->other, "tls", view ? ctl_text(view->shown, "mode") : tls_mode_name(TLS_OFF));

@@ -17,8 +17,8 @@ struct shown {
 enum ctl_exit ctl_show(struct ctl *c, const struct shown *s, json_t *args);
 
 /* --- bad_pages.c --- */
-/* Adds "bad_pages": [{"server", "ino", "block", "page", "path", "lost"}], which core servers found and nobody
- * has repaired yet, at most 64 of each. Also adds the problem of a lost page if the leader lacks it: it
+/* Adds `bad_pages`, which core servers found and nobody has repaired yet, at most 64 of each.
+ * Also adds the problem of a lost page if the leader lacks it: it
  * learns of one with the next reports, and below LEVEL_PROBLEMS never.
  * only: if not 0, only the file with this inode gets "path", "lost" and a problem. */
 void ctl_add_bad_pages(struct ctl *c, struct cluster_status *status, uint64_t only);
@@ -57,7 +57,7 @@ extern const char ctl_two_sites_note[]; /* what that prints */
 
 /* --- rebalance.c --- */
 /* Prints how many files still have to move; always: also if there are none. */
-void ctl_print_moves(const json_t *moves, bool always);
+void ctl_print_moves(const struct status_moves *moves, bool always);
 
 /* --- top.c --- */
 /* "io" and warnings, if there are statistics. */

@@ -240,7 +240,6 @@ static enum ctl_exit run(struct ctl *c, const char *which)
 		     LEVEL_LARGE_STORES, level_version(LEVEL_LARGE_STORES), status->level);
 	else if (server)
 		code = grow_core(c, status, server);
-	status_free(status);
 	return code;
 }
 

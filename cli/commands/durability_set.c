@@ -135,7 +135,6 @@ static void say_written(struct ctl *c, FILE *out, const json_t *written)
 		else if (size > before && size != INT64_MAX)
 			fprintf(out, "- %s gains nothing now: it is growing.\n", ctl_text(file, "path"));
 	}
-	status_free(status);
 }
 
 static void say_gain(struct ctl *c, FILE *out, const json_t *plan)

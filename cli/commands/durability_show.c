@@ -110,7 +110,7 @@ static bool ask_writers(struct ctl *c, json_t *groups)
 		return false;
 	FOR_EACH_IN(s, &status->servers)
 		if (server_runs(s))
-			LIST_ADD(&running, s);
+			LIST_APPEND(ctl_arena(), &running, s);
 	json_array_foreach(groups, i, o)
 		json_object_set_new(o, "unlogged", json_array());
 	ctl_ask_all(c, &running, SERVER_ACCESS, "local-files", NULL, take_answer, groups);
@@ -119,8 +119,6 @@ static bool ask_writers(struct ctl *c, json_t *groups)
 			admin_put(o, "behind_ms", ctl_number(o, "told_ms"));
 		json_object_del(o, "told_ms");
 	}
-	mem_free(running.at);
-	status_free(status);
 	return true;
 }
 

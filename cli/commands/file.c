@@ -153,7 +153,6 @@ static enum ctl_exit ask_servers(struct ctl *c, json_t *file)
 	ctl_ask_all(c, &status->servers, SERVER_CORE, "file", which, add_blocks, &blocks);
 	json_object_set_new(file, "blocks", blocks.rows);
 	json_decref(which);
-	status_free(status);
 	return CTL_OK;
 }
 

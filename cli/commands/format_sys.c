@@ -166,7 +166,6 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 	if (good)
 		printf("%s now names the cluster's other voters\n", file);
 	mem_free(text);
-	status_free(status);
 	return good ? CTL_OK : CTL_FAILED;
 }
 

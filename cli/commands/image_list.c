@@ -107,17 +107,16 @@ static bool choose(struct ctl *c, json_t *rows)
 	struct choice choice = {ctl_value(c, &option_machine), ctl_value(c, &option_site), {0}, false, false};
 	struct cluster_status *status;
 	struct machine_list machines;
-	json_t *certs;
+	const struct certs_reply *certs;
 
 	if (!choice.machine && !choice.site)
 		return true;
 	status = ctl_get_status(c);
 	certs = status ? ctl_get_certs(c) : NULL;
 	if (!certs) {
-		status_free(status);
 		return false;
 	}
-	machines = machines_of(status, json_object_get(certs, "certs"));
+	machines = machines_of(status, certs);
 	choice.called = machines_called(&machines, choice.machine ? choice.machine : "");
 	choice.machine_known = !choice.machine || choice.called.n > 0;
 	choice.site_known = !choice.site || has_site(status, choice.site);
@@ -128,10 +127,6 @@ static bool choose(struct ctl *c, json_t *rows)
 	else if (!choice.site_known)
 		fail("no site is called %s%s", ctl_shown(choice.site),
 		     ctl_member_of(c) ? "" : "; see distcloud site list");
-	mem_free(choice.called.at);
-	machines_free(&machines);
-	json_decref(certs);
-	status_free(status);
 	return choice.machine_known && choice.site_known;
 }
 

@@ -1,59 +1,69 @@
 /* machine list and disk list: the servers of the status, by the names that an administrator knows. */
 #include "cli/commands/commands.h"
 #include "cli/rpc/machines.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/server_files.h"
 
 #include "common/base/mem.h"
-#include "common/server/admin.h"
-#include "common/admin/status/codec.h"
 
 #include <stdio.h>
 
-/* The leader knows it only while the server is up. */
-static const char *cell_space(const json_t *row, const char *key)
-{
-	if (json_object_get(row, "disks") && ctl_number(row, "disks") == 0)
-		return "-";
-	return ctl_number(row, "total") > 0 ? cell_size(row, key) : "?";
-}
+/* clang-format off */
+#define MACHINE_STATES(X) X(MACHINE_UP, "up") X(MACHINE_DEGRADED, "degraded") X(MACHINE_DOWN, "down")
+SCHEMA_ENUM(machine_state, MACHINE_UNKNOWN, MACHINE_STATES);
 
-static const char *cell_known(const json_t *row, const char *key)
+/* Kinds and states of servers are texts here, so that those of a later release pass through. */
+#define MACHINE_SERVER_FIELDS(X) X(ID, id) X(TEXT, kind) X(TEXT, state)
+SCHEMA(machine_server, MACHINE_SERVER_FIELDS);
+#define MACHINE_ROW_FIELDS(X) \
+	X(TEXT, name) X(TEXT, site) X(TEXT, address) X(ENUM(machine_state), state) X(FLAG, vote) \
+	X(NUMBER, disks) X(NUMBER, total) X(NUMBER, free) X(LIST(machine_server), servers) \
+	X(TEXT, total_text, INTERNAL) X(TEXT, free_text, INTERNAL) X(TEXT, servers_text, INTERNAL)
+SCHEMA(machine_row, MACHINE_ROW_FIELDS);
+#define MACHINE_ROWS_FIELDS(X) X(LIST(machine_row), machines, BARE)
+SCHEMA(machine_rows, MACHINE_ROWS_FIELDS);
+
+#define DISK_ROW_FIELDS(X) \
+	X(ID, id) X(TEXT, machine) X(TEXT, site) X(TEXT, name) X(PATH, directory) X(TEXT, state) \
+	X(NUMBER, total) X(NUMBER, free) X(PATH, data_directory, OPTIONAL, DOC("behind an SSD")) \
+	X(TEXT, total_text, INTERNAL) X(TEXT, free_text, INTERNAL)
+SCHEMA(disk_row, DISK_ROW_FIELDS);
+#define DISK_ROWS_FIELDS(X) X(LIST(disk_row), disks, BARE, DOC("what is not known is empty, or 0"))
+SCHEMA(disk_rows, DISK_ROWS_FIELDS);
+/* clang-format on */
+
+/* The leader knows it only while the server is up. */
+static const char *space_text(uint64_t bytes, uint64_t total)
 {
-	return *ctl_text(row, key) ? ctl_text(row, key) : "?";
+	return total > 0 ? arena_text(ctl_arena(), ctl_size_text(bytes)) : "?";
 }
 
 /* --- machines --- */
 
-static const char *cell_vote(const json_t *row, const char *key)
+static const char *cell_vote(const void *row)
 {
-	return json_is_true(json_object_get(row, key)) ? "yes" : "no";
+	return ((const struct machine_row *)row)->vote ? "yes" : "no";
 }
 
-static const char *cell_servers(const json_t *row, const char *key)
+static const char *cell_state(const void *row)
 {
-	const char *text = "";
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(row, key), i, s) {
-		const bool usual =
-			ctl_is(s, "state", server_state_name(SERVER_UP)) || ctl_is(row, "state", "down");
-
-		text = cell_printf("%s%s%s %" PRIu64 "%s%s%s", text, i ? ", " : "", ctl_text(s, "kind"),
-		                   ctl_number(s, "id"), usual ? "" : " (", usual ? "" : ctl_text(s, "state"),
-		                   usual ? "" : ")");
-	}
-	return text;
+	return machine_state_name(((const struct machine_row *)row)->state);
 }
 
-static const struct column machine_columns[] = {
-	{"MACHINE", -7, 2, ctl_text, "name"},       {"SITE", -4, 2, ctl_text, "site"},
-	{"ADDRESS", -7, 2, ctl_text, "address"},    {"STATE", -5, 2, ctl_text, "state"},
-	{"VOTE", -4, 1, cell_vote, "vote"},         {"DISKS", 5, 1, cell_number, "disks"},
-	{"TOTAL", 10, 1, cell_space, "total"},      {"FREE", 10, 2, cell_space, "free"},
-	{"SERVERS", 0, 0, cell_servers, "servers"}, {0},
+static const struct table_column machine_columns[] = {
+	{"MACHINE", -7, 2, CELL(machine_row, name), .grows = true},
+	{"SITE", -4, 2, CELL(machine_row, site), .grows = true},
+	{"ADDRESS", -7, 2, CELL(machine_row, address), .grows = true},
+	{"STATE", -5, 2, .cell = cell_state, .grows = true},
+	{"VOTE", -4, 1, .cell = cell_vote, .grows = true},
+	{"DISKS", 5, 1, CELL(machine_row, disks)},
+	{"TOTAL", 10, 1, CELL(machine_row, total_text)},
+	{"FREE", 10, 2, CELL(machine_row, free_text)},
+	{"SERVERS", 0, 0, CELL(machine_row, servers_text)},
+	{0},
 };
 
-static const char *machine_state(const struct machine *machine)
+static enum machine_state machine_state(const struct machine *machine)
 {
 	bool runs = false, missed = false;
 
@@ -61,173 +71,166 @@ static const char *machine_state(const struct machine *machine)
 		runs |= server_runs(s);
 		missed |= !state_is_not_missed(s->state);
 	}
-	return !runs ? "down" : missed ? "degraded" : "up";
+	return !runs ? MACHINE_DOWN : missed ? MACHINE_DEGRADED : MACHINE_UP;
 }
 
-static json_t *machine_json(const struct cluster_status *status, const struct machine *machine)
+static void add_machine(struct machine_row_list *rows, const struct cluster_status *status,
+                        const struct machine *machine)
 {
-	json_t *o = json_object(), *servers = json_array();
-	uint64_t disks = 0, total = 0, left = 0;
-	bool vote = false;
+	struct arena *a = ctl_arena();
+	struct machine_row *row = LIST_NEW(a, rows, .site = machine->site, .state = machine_state(machine));
+	const char *text = "";
 
+	row->name = arena_text(a, machine_label(machine));
+	row->address = arena_text(a, machine_address(machine));
 	FOR_EACH_IN(s, &machine->servers) {
 		const struct status_vote *v = status_find_vote(status, s->id);
 
-		json_array_append_new(servers, json_pack("{s:I, s:s, s:s}", "id", (json_int_t)s->id, "kind",
-		                                         server_kind_text(s), "state", server_state_text(s)));
-		vote |= v && v->vote;
+		LIST_NEW(a, &row->servers, .id = s->id, .kind = server_kind_text(s),
+		         .state = server_state_text(s));
+		text = arena_printf(a, "%s%s%s %" PRIu32, text, *text ? ", " : "", server_kind_text(s), s->id);
+		if (s->state != SERVER_UP && row->state != MACHINE_DOWN)
+			text = arena_printf(a, "%s (%s)", text, server_state_text(s));
+		row->vote |= v && v->vote;
 		if (!server_has_data(s))
 			continue;
-		disks++;
-		total += s->total;
-		left += s->free;
+		row->disks++;
+		row->total += s->total;
+		row->free += s->free;
 	}
-	admin_put_text(o, "name", machine_label(machine));
-	admin_put_text(o, "site", machine->site);
-	admin_put_text(o, "address", machine_address(machine));
-	admin_put_text(o, "state", machine_state(machine));
-	admin_put_bool(o, "vote", vote);
-	admin_put(o, "disks", disks);
-	admin_put(o, "total", total);
-	admin_put(o, "free", left);
-	json_object_set_new(o, "servers", servers);
-	return o;
-}
-
-static json_t *machine_rows(struct ctl *c UNUSED, const struct cluster_status *status,
-                            const struct machine_list *machines)
-{
-	json_t *rows = json_array();
-
-	FOR_EACH_IN(machine, machines)
-		json_array_append_new(rows, machine_json(status, machine));
-	return rows;
+	row->servers_text = text;
+	row->total_text = row->disks ? space_text(row->total, row->total) : "-";
+	row->free_text = row->disks ? space_text(row->free, row->total) : "-";
 }
 
 /* --- disks --- */
 
-static const char *cell_directories(const json_t *row, const char *key)
+static const char *cell_known(const void *member)
 {
-	static char text[2 * CONFIG_PATH_MAX + 16];
-
-	if (!*ctl_text(row, "data_directory"))
-		return cell_known(row, key);
-	snprintf(text, sizeof(text), "%s, data on %s", ctl_text(row, key), ctl_text(row, "data_directory"));
-	return text;
+	return *cell_text(member) ? cell_text(member) : "?";
 }
 
-static const struct column disk_columns[] = {
-	{"MACHINE", -7, 2, ctl_text, "machine"},
-	{"DISK", -5, 1, cell_known, "name"},
-	{"ID", 5, 2, cell_number, "id"},
-	{"SITE", -4, 2, ctl_text, "site"},
-	{"STATE", -5, 1, ctl_text, "state"},
-	{"TOTAL", 10, 1, cell_space, "total"},
-	{"FREE", 10, 2, cell_space, "free"},
-	{"DIRECTORY", 0, 0, cell_directories, "directory"},
+static const char *cell_directories(const void *row)
+{
+	const struct disk_row *disk = row;
+
+	if (!*disk->data_directory)
+		return cell_known(&disk->directory);
+	return arena_printf(ctl_arena(), "%s, data on %s", disk->directory, disk->data_directory);
+}
+
+static const struct table_column disk_columns[] = {
+	{"MACHINE", -7, 2, CELL(disk_row, machine), .grows = true},
+	{"DISK", -5, 1, CELL_BY(cell_known, disk_row, name), .grows = true},
+	{"ID", 5, 2, CELL(disk_row, id)},
+	{"SITE", -4, 2, CELL(disk_row, site), .grows = true},
+	{"STATE", -5, 1, CELL(disk_row, state), .grows = true},
+	{"TOTAL", 10, 1, CELL(disk_row, total_text)},
+	{"FREE", 10, 2, CELL(disk_row, free_text)},
+	{"DIRECTORY", 0, 0, .cell = cell_directories},
 	{0},
 };
 
-static void put_path(const struct ctl *c, json_t *row, const char *key, const char *path)
+static const char *keep_path(const struct ctl *c, const char *path)
 {
-	json_object_set_new(row, key, admin_path(c->json ? path : ctl_shown(path)));
+	return arena_text(ctl_arena(), c->json ? path : ctl_shown(path));
 }
 
 /* A dead server cannot say where it was, but its machine's configuration does. */
-static void add_configured(const struct ctl *c, json_t *row, server_id_t id)
+static void add_configured(const struct ctl *c, struct disk_row *row)
 {
 	struct config *server = mem_new(sizeof(*server));
 	char file[CONFIG_PATH_MAX], why[256];
 
 	for (const struct config_here *here = c->config->here; here < c->config->here + c->config->servers;
 	     here++) {
-		if (here->id != id)
+		if (here->id != row->id)
 			continue;
-		admin_put_text(row, "name", here->name);
+		row->name = here->name;
 		config_find_file(c->config_path, here->name, file);
 		if (config_load_server(server, file, here->name, SERVER_CORE, why, sizeof(why)) < 0)
 			continue;
-		put_path(c, row, "directory", server->directory);
-		if (server->data_directory[0])
-			put_path(c, row, "data_directory", server->data_directory);
+		row->directory = keep_path(c, server->directory);
+		row->data_directory = keep_path(c, server->data_directory);
 	}
 	mem_free(server);
 }
 
-static void take_place(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *rows)
+static void take_place(struct ctl *c UNUSED, const struct status_server *server, struct place_reply *reply,
+                       void *rows)
 {
-	json_t *row;
-	size_t i;
-
-	json_array_foreach(rows, i, row) {
-		if (ctl_number(row, "id") != server->id || !*ctl_text(answer, "directory"))
+	FOR_EACH_IN(row, (struct disk_row_list *)rows) {
+		if (row->id != server->id || !reply || !*reply->directory)
 			continue;
-		admin_put_text(row, "name", ctl_text(answer, "name"));
-		admin_put_text(row, "directory", ctl_text(answer, "directory"));
-		if (*ctl_text(answer, "data_directory"))
-			admin_put_text(row, "data_directory", ctl_text(answer, "data_directory"));
+		row->name = reply->name;
+		row->directory = reply->directory;
+		row->data_directory = reply->data_directory;
 	}
 }
 
-static json_t *disk_rows(struct ctl *c, const struct cluster_status *status UNUSED,
-                         const struct machine_list *machines)
+static void add_disks(struct ctl *c, struct disk_row_list *rows, const struct machine_list *machines)
 {
 	struct server_list running = {0};
-	json_t *rows = json_array();
 
 	FOR_EACH_IN(machine, machines)
 		FOR_EACH_IN(s, &machine->servers) {
-			json_t *row;
+			struct disk_row *row;
 
 			if (s->kind != SERVER_CORE)
 				continue;
-			row = json_pack("{s:I, s:s, s:s, s:s, s:s, s:s, s:I, s:I}", "id", (json_int_t)s->id,
-			                "machine", machine_label(machine), "site", s->site, "name", "",
-			                "directory", "", "state", server_state_text(s), "total",
-			                (json_int_t)s->total, "free", (json_int_t)s->free);
-			add_configured(c, row, s->id);
-			if (server_runs(s) && !*ctl_text(row, "directory"))
-				LIST_ADD(&running, s);
-			json_array_append_new(rows, row);
+			row = LIST_NEW(ctl_arena(), rows, .id = s->id, .site = s->site, .name = "",
+			               .directory = "", .data_directory = "", .state = server_state_text(s),
+			               .total = s->total, .free = s->free);
+			row->machine = arena_text(ctl_arena(), machine_label(machine));
+			row->total_text = space_text(s->total, s->total);
+			row->free_text = space_text(s->free, s->total);
+			add_configured(c, row);
+			if (server_runs(s) && !*row->directory)
+				LIST_APPEND(ctl_arena(), &running, s);
 		}
-	ctl_ask_all(c, &running, SERVER_CORE, "place", NULL, take_place, rows);
-	mem_free(running.at);
-	return rows;
+	CALL_ALL(c, &running, SERVER_CORE, place, NULL, take_place, rows);
 }
 
 /* --- the commands --- */
 
-static enum ctl_exit list(struct ctl *c, const struct column *columns,
-                          json_t *(*make)(struct ctl *c, const struct cluster_status *status,
-                                          const struct machine_list *machines))
+/* Returns the status that they point into; or NULL, with a message. */
+static const struct cluster_status *get_machines(struct ctl *c, struct machine_list *machines)
 {
-	struct cluster_status *status = ctl_get_status(c);
-	json_t *certs = status ? ctl_get_certs(c) : NULL;
-	enum ctl_exit code = CTL_FAILED;
+	const struct cluster_status *status = ctl_get_status(c);
+	const struct certs_reply *certs = status ? ctl_get_certs(c) : NULL;
 
-	if (certs) {
-		struct machine_list machines = machines_of(status, json_object_get(certs, "certs"));
-		json_t *rows = make(c, status, &machines);
-
-		code = c->json ? ctl_print_json(rows) : CTL_OK;
-		if (!c->json)
-			table_print_fitted(columns, rows);
-		json_decref(rows);
-		machines_free(&machines);
-	}
-	json_decref(certs);
-	status_free(status);
-	return code;
+	*machines = machines_of(status, certs);
+	return certs ? status : NULL;
 }
 
 static enum ctl_exit run_machines(struct ctl *c, const char *argument UNUSED)
 {
-	return list(c, machine_columns, machine_rows);
+	struct machine_list machines;
+	const struct cluster_status *status = get_machines(c, &machines);
+	struct machine_rows result = {0};
+
+	if (!status)
+		return CTL_FAILED;
+	FOR_EACH_IN(machine, &machines)
+		add_machine(&result.machines, status, machine);
+	if (c->json)
+		return PRINT_JSON(machine_rows, &result);
+	table_print_list(machine_columns, &result.machines);
+	return CTL_OK;
 }
 
 static enum ctl_exit run_disks(struct ctl *c, const char *argument UNUSED)
 {
-	return list(c, disk_columns, disk_rows);
+	struct machine_list machines;
+	struct disk_rows result = {0};
+
+	if (!get_machines(c, &machines))
+		return CTL_FAILED;
+	add_disks(c, &result.disks, &machines);
+	if (c->json)
+		return PRINT_JSON(disk_rows, &result);
+	table_print_list(disk_columns, &result.disks);
+	return CTL_OK;
 }
 
 const struct command command_machine_list = {
@@ -237,6 +240,7 @@ const struct command command_machine_list = {
 		"Lists the machines by name, with their site, vote, space and servers. A machine is up,\n"
 		"degraded (some of its servers are missing) or down.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(machine_rows),
 	.run = run_machines,
 };
 
@@ -248,5 +252,6 @@ const struct command command_disk_list = {
 		"The service of the disk core2 is distcloud@core2. If a server does not run, only its own\n"
 		"machine shows its name and directory.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(disk_rows),
 	.run = run_disks,
 };

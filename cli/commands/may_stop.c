@@ -66,20 +66,15 @@ enum spread { BY_SITE, BY_MACHINE, BY_DISK };
 /* How many such places there are among the core servers that have data. Without a name each counts. */
 static unsigned count(const struct server_list *servers, enum spread by)
 {
-	json_t *names = json_object();
-	unsigned n = 0;
+	struct text_list names = {0};
 
 	FOR_EACH_IN(s, servers) {
 		const char *name = by == BY_SITE ? s->site : by == BY_MACHINE ? s->machine : s->addr;
 
-		if (server_has_data(s) && *name)
-			json_object_set_new(names, name, json_true());
-		else
-			n += server_has_data(s);
+		if (server_has_data(s) && (!*name || !texts_have(&names, name)))
+			LIST_APPEND(ctl_arena(), &names, name);
 	}
-	n += (unsigned)json_object_size(names);
-	json_decref(names);
-	return n;
+	return (unsigned)names.n;
 }
 
 /* Copies are spread over sites, or else over machines, or else over disks. NULL: these are in one. */
@@ -134,7 +129,7 @@ static char *what_waits(const struct cluster_status *status, const struct server
                         const char *site)
 {
 	const struct server_list *all = &status->servers;
-	const char *narrow = status_site(status, site)->narrow_project;
+	const char *narrow = status_narrow_project(status, site);
 	const char *here = stopped->n == 1 ? "this server" : "it";
 	const unsigned sites = count(all, BY_SITE);
 
@@ -242,7 +237,7 @@ static void add_logs_in_use(const struct cluster_status *status, const struct se
 static bool is_needed_alone(const struct cluster_status *status, const struct status_server *server, char **why)
 {
 	const char *site = server->site;
-	const uint64_t alone = status_site(status, site)->files_alone;
+	const uint64_t alone = status_files_alone(status, site);
 
 	if (alone == 0 || server->state == SERVER_DRAINED)
 		return false;
@@ -284,7 +279,6 @@ bool ctl_may_stop(const struct cluster_status *status, const struct status_serve
 	struct server_list one = status_only(status, server->id);
 	const bool ok = ctl_may_stop_all(status, &one, why);
 
-	mem_free(one.at);
 	if (ok && server->kind == SERVER_ACCESS) {
 		mem_free(*why);
 		*why = mem_printf("no other server depends on it, but programs on its mount lose their open "

@@ -1,6 +1,9 @@
 /* ok-to-stop: which servers are meant, the verdict (may_stop.c), and the files that are in use there. */
 #include "cli/commands/commands.h"
 #include "cli/rpc/machines.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/files.h"
+#include "common/admin/verbs/server_files.h"
 
 #include "common/base/mem.h"
 #include "cli/cert/cert.h"
@@ -11,16 +14,28 @@ enum { SERVERS = 1, MACHINES = 2, SITES = 4 };
 
 static const struct command_option option_idle = {.name = "idle"};
 
+#define FILE_IN_USE_FIELDS(X) X(ID, server) X(INLINE(open_file_entry), file)
+SCHEMA(file_in_use, FILE_IN_USE_FIELDS);
+
+#define STOP_RESULT_FIELDS(X) \
+	X(FLAG, ok) \
+	X(TEXT, why) \
+	X(NUMBERS, servers) \
+	X(ID, server, OPTIONAL, DOC("if that is only one")) \
+	X(LIST(file_in_use), in_use) \
+	X(NUMBER, open_files) \
+	X(NUMBERS, unknown, DOC("access servers that do not tell their files: they may only be partitioned"))
+SCHEMA(stop_result, STOP_RESULT_FIELDS);
+
 struct question {
 	struct ctl *c;
 	struct cluster_status *status;
-	json_t *certs; /* NULL until a name is given */
+	const struct certs_reply *certs; /* NULL until a name is given */
 	struct machine_list machines;
 	struct server_list servers; /* to be stopped */
-	char *what;      /* in words */
-	json_t *in_use;  /* [{"server", "path", "ino", "writing"}] */
-	json_t *unknown; /* access servers that do not tell their files: they may only be partitioned */
-	uint64_t open, nfs_connections;
+	const char *what; /* in words */
+	struct stop_result result;
+	uint64_t nfs_connections;
 	bool asked; /* an access server is among them */
 };
 
@@ -30,15 +45,12 @@ static void add_servers(struct question *q, const struct server_list *servers)
 {
 	FOR_EACH_IN(server, servers)
 		if (!servers_find(&q->servers, server->id))
-			LIST_ADD(&q->servers, server);
+			LIST_APPEND(ctl_arena(), &q->servers, server);
 }
 
 static void add_words(struct question *q, const char *kind, const char *name)
 {
-	char *before = q->what;
-
-	q->what = mem_printf("%s%s%s%s", before ? before : "", before ? " and " : "", kind, name);
-	mem_free(before);
+	q->what = arena_printf(ctl_arena(), "%s%s%s%s", q->what, *q->what ? " and " : "", kind, name);
 }
 
 static struct server_list servers_of_site(const struct cluster_status *status, const char *site)
@@ -47,7 +59,7 @@ static struct server_list servers_of_site(const struct cluster_status *status, c
 
 	FOR_EACH_IN(server, &status->servers)
 		if (strcmp(server->site, site) == 0)
-			LIST_ADD(&found, server);
+			LIST_APPEND(ctl_arena(), &found, server);
 	return found;
 }
 
@@ -58,8 +70,7 @@ static struct server_list servers_of_machines(const struct question *q, const ch
 
 	FOR_EACH_IN(machine, &machines)
 		FOR_EACH_IN(server, &machine->servers)
-			LIST_ADD(&found, server);
-	mem_free(machines.at);
+			LIST_APPEND(ctl_arena(), &found, server);
 	return found;
 }
 
@@ -74,7 +85,6 @@ static enum ctl_exit take_id(struct question *q, server_id_t id)
 	if (!known)
 		fail("no server %" PRIu32 " in this cluster; see distcloud server list", id);
 	mem_free(words);
-	mem_free(found.at);
 	return known ? CTL_OK : CTL_FAILED;
 }
 
@@ -103,8 +113,6 @@ static enum ctl_exit take_name(struct question *q, const char *text, unsigned ki
 		     "ok-to-stop %s, or distcloud site ok-to-stop %s", name, name, name);
 		code = CTL_USAGE;
 	}
-	mem_free(machine.at);
-	mem_free(site.at);
 	return code;
 }
 
@@ -118,7 +126,7 @@ static enum ctl_exit take_arguments(struct question *q, unsigned kinds)
 		if (!id && !q->certs) {
 			if (!(q->certs = ctl_get_certs(q->c)))
 				return CTL_FAILED;
-			q->machines = machines_of(q->status, json_object_get(q->certs, "certs"));
+			q->machines = machines_of(q->status, q->certs);
 		}
 		code = id ? take_id(q, id) : take_name(q, *text, kinds);
 	}
@@ -127,39 +135,32 @@ static enum ctl_exit take_arguments(struct question *q, unsigned kinds)
 
 /* --- files in use --- */
 
-/* An access server may have forgotten the name of an open file. */
-static void complete_path(struct ctl *c, json_t *file)
-{
-	json_t *args = json_pack("{s:O}", "ino", json_object_get(file, "ino")), *reply = NULL;
-
-	if (!*ctl_text(file, "path") && ctl_ask_leader(c, "file-show", args, &reply) == 0)
-		json_object_set(file, "path", json_object_get(reply, "path"));
-	json_decref(reply);
-	json_decref(args);
-}
-
-static void take_files(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+static void take_files(struct ctl *c, const struct status_server *server, struct open_files *reply, void *ctx)
 {
 	struct question *q = ctx;
-	json_t *file;
-	size_t i;
 
 	q->asked = true;
-	if (!answer)
-		json_array_append_new(q->unknown, json_integer(server->id));
-	q->open += ctl_number(answer, "open");
-	q->nfs_connections += ctl_number(answer, "nfs_connections");
-	json_array_foreach(json_object_get(answer, "files"), i, file) {
-		complete_path(c, file);
-		json_object_set_new(file, "server", json_integer(server->id));
-		json_array_append(q->in_use, file);
+	if (!reply) {
+		numbers_append(ctl_arena(), &q->result.unknown, server->id);
+		return;
+	}
+	q->result.open_files += reply->open;
+	q->nfs_connections += reply->nfs_connections;
+	FOR_EACH_IN(file, &reply->files) {
+		const struct file_request request = {.ino = file->ino};
+		struct file_reply known;
+
+		/* An access server may have forgotten the name of an open file. */
+		if (!*file->path && TRY_LEADER(c, file_show, &request, &known, NULL) == 0)
+			file->path = known.path;
+		LIST_NEW(ctl_arena(), &q->result.in_use, .server = server->id, .file = *file);
 	}
 }
 
 /* NFS 3 opens no files, so those of its clients may not be known. */
 static bool is_idle(const struct question *q)
 {
-	return !q->open && json_array_size(q->unknown) == 0 && !q->nfs_connections;
+	return !q->result.open_files && q->result.unknown.n == 0 && !q->nfs_connections;
 }
 
 /* What the stop means for programs. mem_free() it. */
@@ -167,120 +168,88 @@ static char *of_programs(const struct question *q)
 {
 	const char *nfs = q->nfs_connections ? "; its NFS clients wait, unless they have a floating IP" : "";
 
-	if (q->open)
+	if (q->result.open_files)
 		return mem_printf("%" PRIu64 " %s in use there, and programs lose their open files: move "
 		                  "virtual machines away first, or shut them down%s",
-		                  q->open, q->open == 1 ? "file is" : "files are", nfs);
-	if (json_array_size(q->unknown) > 0)
-		return mem_printf("access server %" JSON_INTEGER_FORMAT " does not tell which files are in "
+		                  q->result.open_files,
+		                  q->result.open_files == 1 ? "file is" : "files are", nfs);
+	if (q->result.unknown.n > 0)
+		return mem_printf("access server %" PRIu64 " does not tell which files are in "
 		                  "use: virtual machines may still run there, and would lose their disks%s",
-		                  json_integer_value(json_array_get(q->unknown, 0)), nfs);
+		                  q->result.unknown.at[0], nfs);
 	return mem_printf("%s%s", q->asked ? "no file is open there" : "", nfs);
 }
 
-/* Why it may be stopped, or with --idle why not, if the cluster can do without it. mem_free() it. */
-static char *with_programs(const struct question *q, const char *reason, bool ok)
+/* Why it may be stopped, or with --idle why not, if the cluster can do without it. */
+static const char *with_programs(const struct question *q, const char *reason, bool ok)
 {
-	const bool in_use = q->open || json_array_size(q->unknown) > 0;
-	char *programs = of_programs(q), *why;
+	const bool in_use = q->result.open_files || q->result.unknown.n > 0;
+	const char *programs = arena_take_text(ctl_arena(), of_programs(q));
 
 	if (!ok)
-		why = mem_printf("%s", in_use ? programs : "NFS clients are connected, and may use files");
-	else if (in_use)
-		why = mem_printf("%s; but %s (--idle makes this a no)", reason, programs);
-	else
-		why = mem_printf("%s%s%s", reason, *programs ? "; " : "", programs);
-	mem_free(programs);
-	return why;
+		return in_use ? programs : "NFS clients are connected, and may use files";
+	if (in_use)
+		return arena_printf(ctl_arena(), "%s; but %s (--idle makes this a no)", reason, programs);
+	return arena_printf(ctl_arena(), "%s%s%s", reason, *programs ? "; " : "", programs);
 }
 
 /* --- the answer --- */
 
 static void print_details(const struct question *q)
 {
-	char *servers = machine_list_servers(&q->servers);
-	const json_t *file, *id;
-	size_t i;
+	const struct stop_result *r = &q->result;
 
 	if (q->certs)
-		printf("servers: %s\n", servers);
-	json_array_foreach(q->in_use, i, file) {
-		if (*ctl_text(file, "path"))
-			printf("in use:  %s", ctl_text(file, "path"));
+		printf("servers: %s\n", arena_take_text(ctl_arena(), machine_list_servers(&q->servers)));
+	FOR_EACH_IN(use, &r->in_use) {
+		if (*use->file.path)
+			printf("in use:  %s", use->file.path);
 		else
-			printf("in use:  inode %" PRIu64, ctl_number(file, "ino"));
-		printf(", open for %s on access server %" PRIu64 "%s\n",
-		       json_is_true(json_object_get(file, "writing")) ? "writing" : "reading",
-		       ctl_number(file, "server"),
-		       ctl_server_place(status_lookup(q->status, ctl_number(file, "server"))));
+			printf("in use:  inode %" PRIu64, use->file.ino);
+		printf(", open for %s on access server %" PRIu32 "%s\n",
+		       use->file.writing ? "writing" : "reading", use->server,
+		       ctl_server_place(status_lookup(q->status, use->server)));
 	}
-	if (q->open > i)
-		printf("in use:  %" PRIu64 " more\n", q->open - i);
-	json_array_foreach(q->unknown, i, id)
-		printf("unknown: the files of access server %" JSON_INTEGER_FORMAT "%s\n",
-		       json_integer_value(id),
-		       ctl_server_place(status_lookup(q->status, (uint64_t)json_integer_value(id))));
-	mem_free(servers);
-}
-
-static enum ctl_exit print_json(const struct question *q, bool ok, const char *why)
-{
-	json_t *ids = json_array(), *o;
-	enum ctl_exit code;
-
-	FOR_EACH_IN(server, &q->servers)
-		json_array_append_new(ids, json_integer(server->id));
-	o = json_pack("{s:O*, s:b, s:s, s:o, s:O, s:I, s:O}", "server",
-	              q->servers.n == 1 ? json_array_get(ids, 0) : NULL, "ok", ok, "why", why, "servers", ids,
-	              "in_use", q->in_use, "open_files", (json_int_t)q->open, "unknown", q->unknown);
-	code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+	if (r->open_files > r->in_use.n)
+		printf("in use:  %" PRIu64 " more\n", r->open_files - r->in_use.n);
+	for (size_t i = 0; i < r->unknown.n; i++)
+		printf("unknown: the files of access server %" PRIu64 "%s\n", r->unknown.at[i],
+		       ctl_server_place(status_lookup(q->status, r->unknown.at[i])));
 }
 
 static enum ctl_exit answer(struct question *q)
 {
-	char *reason, *why;
+	struct stop_result *r = &q->result;
+	char *reason;
 	const bool spare = ctl_may_stop_all(q->status, &q->servers, &reason);
-	enum ctl_exit code = CTL_OK;
-	bool ok;
 
-	ctl_ask_all(q->c, &q->servers, SERVER_ACCESS, "open-files", NULL, take_files, q);
-	ok = spare && (is_idle(q) || !ctl_has(q->c, &option_idle));
-	why = spare ? with_programs(q, reason, ok) : mem_printf("%s", reason);
-	if (q->c->json) {
-		code = print_json(q, ok, why);
-	} else {
-		printf("%s: %s %s be stopped now: %s\n", ok ? "yes" : "no", q->what, ok ? "may" : "must not",
-		       why);
+	reason = arena_take_text(ctl_arena(), reason);
+	CALL_ALL(q->c, &q->servers, SERVER_ACCESS, open_files, NULL, take_files, q);
+	r->ok = spare && (is_idle(q) || !ctl_has(q->c, &option_idle));
+	r->why = spare ? with_programs(q, reason, r->ok) : reason;
+	r->server = q->servers.n == 1 ? q->servers.at[0]->id : 0;
+	FOR_EACH_IN(server, &q->servers)
+		numbers_append(ctl_arena(), &r->servers, server->id);
+	if (!q->c->json) {
+		printf("%s: %s %s be stopped now: %s\n", r->ok ? "yes" : "no", q->what,
+		       r->ok ? "may" : "must not", r->why);
 		print_details(q);
+	} else if (PRINT_JSON(stop_result, r) != CTL_OK) {
+		return CTL_FAILED;
 	}
-	mem_free(why);
-	mem_free(reason);
-	return code == CTL_OK && !ok ? CTL_DEGRADED : code;
+	return r->ok ? CTL_OK : CTL_DEGRADED;
 }
 
 static enum ctl_exit ok_to_stop(struct ctl *c, unsigned kinds)
 {
-	struct question q = {.c = c, .status = ctl_get_status(c)};
+	struct question q = {.c = c, .what = "", .status = ctl_get_status(c)};
 	enum ctl_exit code;
 
 	if (!q.status)
 		return CTL_FAILED;
 	ctl_complete_problems(c, q.status);
-	q.in_use = json_array();
-	q.unknown = json_array();
 	code = take_arguments(&q, kinds);
-	if (code == CTL_OK)
-		code = answer(&q);
-	mem_free(q.what);
-	json_decref(q.unknown);
-	json_decref(q.in_use);
-	mem_free(q.servers.at);
-	machines_free(&q.machines);
-	json_decref(q.certs);
-	status_free(q.status);
-	return code;
+	return code == CTL_OK ? answer(&q) : code;
 }
 
 static enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *first UNUSED)
@@ -316,6 +285,7 @@ const struct command command_site_ok_to_stop = {
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(stop_result),
 	.run = ctl_site_ok_to_stop,
 };
 
@@ -333,6 +303,7 @@ const struct command command_server_ok_to_stop = {
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(stop_result),
 	.run = ctl_ok_to_stop,
 };
 
@@ -347,5 +318,6 @@ const struct command command_machine_ok_to_stop = {
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(stop_result),
 	.run = ctl_machine_ok_to_stop,
 };

@@ -6,6 +6,7 @@
  * answer, and its successor knows nothing at first. Then the predecessor's last word counts
  * (common/server/serving.h). */
 #include "cli/commands/commands.h"
+#include "cli/rpc/call.h"
 
 #include <stdio.h>
 
@@ -14,6 +15,9 @@
 #include "cli/host/system.h"
 
 #define ALL_WITHIN (80 * NSEC_MSEC)
+
+#define QUORATE_RESULT_FIELDS(X) X(FLAG, quorate) X(TEXT, why)
+SCHEMA(quorate_result, QUORATE_RESULT_FIELDS);
 
 /* The last one counts most. */
 enum side { SIDE_UNASKED, SIDE_SILENT, SIDE_REFUSED, SIDE_FENCED, SIDE_SERVES, SIDE_OUTVOTED };
@@ -27,8 +31,7 @@ static const char *const words[] = {
 
 static enum side ask_one(struct ctl *c, const struct config *server, nsec_t timeout)
 {
-	const json_t *session;
-	json_t *stats = NULL;
+	struct server_stats stats;
 	enum side side = SIDE_SILENT;
 
 	if (server->kind != SERVER_CORE && server->kind != SERVER_ACCESS)
@@ -36,16 +39,12 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 	if (!host_has_address(server->listen)) /* on a clone the original would answer */
 		return SIDE_SILENT;
 	if (timeout > 0 &&
-	    ask(c->ask, server->id, server->listen, server->id, "stats", NULL, timeout, &stats) == 0) {
-		session = json_object_get(stats, "session");
-		side = json_is_true(json_object_get(session, "outvoted")) ? SIDE_OUTVOTED
-		       : json_is_true(json_object_get(session, "valid"))  ? SIDE_SERVES
-		                                                          : SIDE_FENCED;
+	    CALL_AT(c->ask, server->id, server->listen, server->id, timeout, stats, NULL, &stats, NULL) == 0) {
+		side = stats.session.outvoted ? SIDE_OUTVOTED : stats.session.valid ? SIDE_SERVES : SIDE_FENCED;
 	} else if (timeout > 0 && ask_blames_cert(ask_reason(c->ask))) {
 		fail("server %" PRIu32 " cannot be asked: %s", server->id, ask_why(c->ask));
 		side = SIDE_REFUSED;
 	}
-	json_decref(stats);
 	if ((side == SIDE_SILENT || side == SIDE_FENCED) && server->kind == SERVER_ACCESS &&
 	    serving_until(server->directory) > clock_boottime())
 		return SIDE_SERVES;
@@ -77,7 +76,7 @@ static enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 {
 	const enum side side = c->config->kind ? ask_one(c, c->config, ALL_WITHIN) : ask_machine(c);
 	enum ctl_exit code = CTL_OK;
-	json_t *o;
+	const struct quorate_result result = {.quorate = side == SIDE_SERVES, .why = words[side]};
 
 	if (side == SIDE_UNASKED)
 		return fail_with(CTL_FAILED,
@@ -85,12 +84,10 @@ static enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 		                 c->config_path);
 	if (side == SIDE_REFUSED)
 		return CTL_FAILED;
-	o = json_pack("{s:b, s:s}", "quorate", side == SIDE_SERVES, "why", words[side]);
 	if (c->json)
-		code = ctl_print_json(o);
+		code = PRINT_JSON(quorate_result, &result);
 	else
 		printf("%s: %s\n", side == SIDE_SERVES ? "yes" : "no", words[side]);
-	json_decref(o);
 	return code == CTL_OK && side != SIDE_SERVES ? CTL_DEGRADED : code;
 }
 
@@ -105,5 +102,6 @@ const struct command command_quorate = {
 	.summary = "whether this machine's side serves, by exit code and at once",
 	.help = quorate_help,
 	.flags = COMMAND_NO_HINTS, /* it has no time for a slow disk */
+	.results = RESULT(quorate_result),
 	.run = ctl_quorate,
 };

@@ -1,11 +1,13 @@
 /* rebalance start, stop, status; and what status says of files that go to other core servers. */
 #include "cli/commands/commands.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/cluster.h"
 
 #include <stdio.h>
 
-static void print_speed(const json_t *moves)
+static void print_speed(const struct status_moves *moves)
 {
-	uint64_t bytes = ctl_number(moves, "bytes"), speed = ctl_number(moves, "bytes_a_second");
+	uint64_t bytes = moves->bytes, speed = moves->bytes_a_second;
 
 	if (speed == 0 || bytes == 0) /* the catalog does not know how much a file that is being written has */
 		return;
@@ -15,32 +17,30 @@ static void print_speed(const json_t *moves)
 	puts(" more");
 }
 
-static void print_spread(const json_t *moves)
+static void print_spread(const struct status_moves *moves)
 {
-	const char *state = ctl_text(moves, "rebalance");
-
 	printf("moves:    %" PRIu64 " files will be spread over core servers that were added",
-	       ctl_number(moves, "files_to_spread"));
-	if (strcmp(state, "off") == 0) {
+	       moves->files_to_spread);
+	if (moves->rebalance == REBALANCE_OFF) {
 		puts("; stopped, distcloud rebalance start continues");
-	} else if (strcmp(state, "on") == 0) {
+	} else if (moves->rebalance == REBALANCE_ON) {
 		puts("");
-	} else if (json_object_get(moves, "rebalance_in")) {
+	} else if (moves->has.rebalance_in) {
 		printf(": in ");
-		fputs(age_text(AGE_ESTIMATE, ctl_number(moves, "rebalance_in")), stdout);
+		fputs(age_text(AGE_ESTIMATE, moves->rebalance_in), stdout);
 		puts(", or with distcloud rebalance start");
 	} else {
 		puts(": with distcloud rebalance start");
 	}
 }
 
-void ctl_print_moves(const json_t *moves, bool always)
+void ctl_print_moves(const struct status_moves *moves, bool always)
 {
-	uint64_t files = ctl_number(moves, "files_left"), stuck = ctl_number(moves, "files_stuck");
-	uint64_t spread = ctl_number(moves, "files_to_spread"), nameless = ctl_number(moves, "files_nameless");
-	uint64_t grow = ctl_number(moves, "files_to_grow"), damaged = ctl_number(moves, "files_damaged");
+	uint64_t files = moves->files_left, stuck = moves->files_stuck;
+	uint64_t spread = moves->files_to_spread, nameless = moves->files_nameless;
+	uint64_t grow = moves->files_to_grow, damaged = moves->files_damaged;
 
-	if (!json_is_true(json_object_get(moves, "counted"))) {
+	if (!moves->counted) {
 		puts("moves:    files that have to move to other core servers are being counted");
 		return;
 	}
@@ -60,44 +60,36 @@ void ctl_print_moves(const json_t *moves, bool always)
 		printf("moves:    %" PRIu64 " files get copies on further sites, machines or disks\n", grow);
 	if (spread)
 		print_spread(moves);
-	if (files > nameless + damaged || grow || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
+	if (files > nameless + damaged || grow || (spread && moves->rebalance == REBALANCE_ON))
 		print_speed(moves);
 	if (always && !files && !spread && !grow)
 		printf("moves:    all files lie where they belong%s\n",
-		       strcmp(ctl_text(moves, "rebalance"), "off") == 0
+		       moves->rebalance == REBALANCE_OFF
 		               ? "; rebalancing is stopped, distcloud rebalance start allows it again" : "");
 }
 
 static enum ctl_exit ctl_rebalance_status(struct ctl *c, const char *unused UNUSED)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	const json_t *moves;
-	enum ctl_exit code = CTL_OK;
 
 	if (!status)
 		return CTL_FAILED;
-	moves = status_section(status, "moves");
 	if (c->json)
-		code = ctl_print_json(moves);
-	else
-		ctl_print_moves(moves, true);
-	status_free(status);
-	return code;
+		return PRINT_JSON(status_moves, &status->moves);
+	ctl_print_moves(&status->moves, true);
+	return CTL_OK;
 }
 
 static enum ctl_exit rebalance(struct ctl *c, bool start)
 {
-	json_t *args = json_pack("{s:b}", "start", start), *reply = NULL;
-	int rc = ctl_ask_leader(c, "rebalance", args, &reply);
-	enum ctl_exit code = CTL_OK;
+	struct change_reply reply;
 
-	if (rc < 0) {
-		if (rc == -EREMOTEIO)
-			fail("rebalancing: %s", ctl_text(reply, "error"));
-		code = CTL_FAILED;
-	} else if (c->json) {
-		code = ctl_print_json(reply);
-	} else if (!json_is_true(json_object_get(reply, "changed"))) {
+	if (!CALL_LEADER_ABOUT(c, "rebalancing", rebalance, &(struct rebalance_request){.start = start},
+	                       &reply))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(change_reply, &reply);
+	if (!reply.changed) {
 		puts(start ? "rebalancing: it runs already" : "rebalancing: it is stopped already");
 	} else if (start) {
 		puts("rebalancing: files go to core servers that were added, in the background; distcloud "
@@ -105,9 +97,7 @@ static enum ctl_exit rebalance(struct ctl *c, bool start)
 	} else {
 		puts("rebalancing: stopped, also for core servers to come, until distcloud rebalance start");
 	}
-	json_decref(reply);
-	json_decref(args);
-	return code;
+	return CTL_OK;
 }
 
 static enum ctl_exit run_rebalance_start(struct ctl *c, const char *unused UNUSED)
@@ -131,6 +121,7 @@ const struct command command_rebalance_status = {
 	.summary = "how many files still move to new core servers, and for how long",
 	.help = rebalance_status_help,
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(status_moves),
 	.run = ctl_rebalance_status,
 };
 
@@ -144,6 +135,7 @@ const struct command command_rebalance_start = {
 	.words = "rebalance start",
 	.summary = "start moving them now, not 10 minutes after the last was added",
 	.help = rebalance_start_help,
+	.results = RESULT(change_reply),
 	.run = run_rebalance_start,
 };
 
@@ -156,5 +148,6 @@ const struct command command_rebalance_stop = {
 	.words = "rebalance stop",
 	.summary = "leave them where they are, until rebalance start",
 	.help = rebalance_stop_help,
+	.results = RESULT(change_reply),
 	.run = run_rebalance_stop,
 };

@@ -86,9 +86,10 @@ static void add_lost_pages(struct ctl *c, json_t *file)
 
 	if (status) {
 		ctl_add_bad_pages(c, status, ctl_number(file, "ino"));
-		first = first_lost(file, status_section(status, "bad_pages"), whole);
+		first = first_lost(file,
+		json_object_get(arena_take_json(ctl_arena(), TO_JSON(cluster_status, status)), "bad_pages"),
+		whole);
 	}
-	status_free(status);
 	if (first == UINT64_MAX)
 		return;
 	json_object_set_new(file, "lost_page_at", json_integer((json_int_t)first));

@@ -47,7 +47,6 @@ static enum ctl_exit order(struct ctl *c, const char *verb,
 	if (status && c->json)
 		code = ctl_print_json(s.rows);
 	json_decref(s.rows);
-	status_free(status);
 	return code == CTL_OK && s.failed ? CTL_DEGRADED : code;
 }
 
@@ -131,7 +130,6 @@ static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 	else if (status)
 		table_print(columns, r.rows);
 	json_decref(r.rows);
-	status_free(status);
 	return code == CTL_OK && r.attention ? CTL_DEGRADED : code;
 }
 

@@ -20,7 +20,6 @@ static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 		*relay = s->kind == SERVER_ACCESS && server_runs(s);
 	if (status && !addr)
 		fail("no server %" PRIu32 " in this cluster; see distcloud server list", id);
-	status_free(status);
 	return addr;
 }
 

@@ -7,11 +7,19 @@
 #include "cli/commands/durability.h"
 #include "cli/trash/trash.h"
 
-#include "common/server/admin.h"
-
 #include <stdio.h>
 
 #define BAD_PAGES_SHOWN 20
+
+#define SERVER_ROWS_FIELDS(X) X(LIST(status_server), servers, BARE)
+SCHEMA(server_rows, SERVER_ROWS_FIELDS);
+
+#define SITE_SUMMARY_FIELDS(X) \
+	X(ID, id) X(TEXT, name) X(NUMBER, core_servers) X(NUMBER, access_servers) X(NUMBER, hint_servers) \
+	X(NUMBER, up, DOC("how many of its servers are")) X(NUMBER, total) X(NUMBER, free)
+SCHEMA(site_summary, SITE_SUMMARY_FIELDS);
+#define SITE_SUMMARIES_FIELDS(X) X(LIST(site_summary), sites, BARE)
+SCHEMA(site_summaries, SITE_SUMMARIES_FIELDS);
 
 static void print_votes(const struct cluster_status *status)
 {
@@ -41,19 +49,6 @@ static void print_copy(const struct status_vote *v, uint64_t commit)
 		printf("copy:     hint server %" PRIu64 " is %" PRIu64 " changes behind\n", id, commit - log);
 }
 
-static const struct column server_columns[] = {
-	{"ID", 6, 2, cell_number, "id"},
-	{"KIND", -7, 1, ctl_text, "kind"},
-	{"SITE", -14, 1, ctl_text, "site"},
-	{"ADDRESS", -22, 1, ctl_text, "addr"},
-	{"STATE", -7, 1, ctl_text, "state"},
-	{"TOTAL", 10, 1, ctl_text, "total"},
-	{"FREE", 10, 1, ctl_text, "free"},
-	{"STALE", 7, 2, ctl_text, "stale_blocks"},
-	{"HOST", 0, 0, ctl_text, "host"},
-	{0},
-};
-
 /* It is known only while the server is up. */
 static const char *space_text(const struct status_server *s, uint64_t bytes)
 {
@@ -62,147 +57,136 @@ static const char *space_text(const struct status_server *s, uint64_t bytes)
 	return s->total > 0 ? ctl_size_text(bytes) : "?";
 }
 
-static void print_servers(const struct server_list *servers)
+static const char *cell_total(const void *row)
 {
-	json_t *rows = json_array();
-
-	FOR_EACH_IN(s, servers) {
-		const char *stale = s->kind == SERVER_ACCESS ? cell_printf("%" PRIu64, s->stale_blocks) : "-";
-		json_t *row = json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)s->id, "kind",
-		                        server_kind_text(s), "site", s->site, "addr", s->addr, "state",
-		                        server_state_text(s));
-
-		admin_put_text(row, "total", space_text(s, s->total));
-		admin_put_text(row, "free", space_text(s, s->free));
-		admin_put_text(row, "stale_blocks", stale);
-		admin_put_text(row, "host", *server_host(s) ? server_host(s) : "?");
-		json_array_append_new(rows, row);
-	}
-	table_print_widened(server_columns, rows, "addr");
-	json_decref(rows);
+	return space_text(row, ((const struct status_server *)row)->total);
 }
 
-static void print_attention(const struct cluster_status *status, const json_t *files)
+static const char *cell_free(const void *row)
 {
-	json_t *f;
-	size_t i;
+	return space_text(row, ((const struct status_server *)row)->free);
+}
 
-	json_array_foreach(json_object_get(files, "attention"), i, f) {
-		const char *path = ctl_text(f, "path");
+static const char *cell_stale(const void *row)
+{
+	const struct status_server *s = row;
 
+	return s->kind == SERVER_ACCESS ? cell_u64(&s->stale_blocks) : "-";
+}
+
+static const char *cell_host(const void *row)
+{
+	return *server_host(row) ? server_host(row) : "?";
+}
+
+static const struct table_column server_columns[] = {
+	{"ID", 6, 2, CELL(status_server, id)},
+	{"KIND", -7, 1, .cell = cell_server_kind},
+	{"SITE", -14, 1, CELL(status_server, site)},
+	{"ADDRESS", -22, 1, CELL(status_server, addr), .grows = true},
+	{"STATE", -7, 1, .cell = cell_server_state},
+	{"TOTAL", 10, 1, .cell = cell_total},
+	{"FREE", 10, 1, .cell = cell_free},
+	{"STALE", 7, 2, .cell = cell_stale},
+	{"HOST", 0, 0, .cell = cell_host},
+	{0},
+};
+
+static void print_attention(const struct cluster_status *status)
+{
+	FOR_EACH_IN(f, &status->attention)
 		printf("file:     %s, inode %" PRIu64 ", epoch %" PRIu64 ":%s%s%s%s\n",
-		       *path ? path : "(no name known)", ctl_number(f, "ino"), ctl_number(f, "epoch"),
-		       json_is_true(json_object_get(f, "stale")) ? " stale" : "",
-		       json_is_true(json_object_get(f, "unclean")) ? " to recover" : "",
-		       json_is_true(json_object_get(f, "alone")) ? " (written in one site alone)" : "",
-		       json_is_true(json_object_get(f, "lost")) ? ", two of its three disks are lost" : "");
-	}
-	if (status->files_stale + status->files_unclean > i && i > 0)
+		       *f->path ? f->path : "(no name known)", f->ino, f->epoch, f->stale ? " stale" : "",
+		       f->unclean ? " to recover" : "", f->alone ? " (written in one site alone)" : "",
+		       f->lost ? ", two of its three disks are lost" : "");
+	if (status->files_stale + status->files_unclean > status->attention.n && status->attention.n > 0)
 		printf("file:     and others\n");
 }
 
 static void print_bad_pages(const struct cluster_status *status)
 {
-	const json_t *pages = status_section(status, "bad_pages");
-	json_t *b;
-	size_t i;
+	for (size_t i = 0; i < status->bad_pages.n && i < BAD_PAGES_SHOWN; i++) {
+		const struct status_bad_page *b = status->bad_pages.at[i];
 
-	json_array_foreach(pages, i, b) {
-		const char *path = ctl_text(b, "path");
-
-		if (i == BAD_PAGES_SHOWN) {
-			printf("bad page: and %zu others\n", json_array_size(pages) - i);
-			break;
-		}
-		printf("bad page: %s, inode %" PRIu64 ", ", *path ? path : "(no name known)",
-		       ctl_number(b, "ino"));
-		if (ctl_number(b, "block") == BLOCK_LOG)
+		printf("bad page: %s, inode %" PRIu64 ", ", *b->path ? b->path : "(no name known)", b->at.ino);
+		if (b->at.block == BLOCK_LOG)
 			printf("intent log");
 		else
-			printf("block %" PRIu64, ctl_number(b, "block"));
-		printf(", page %" PRIu64 ", on core server %" PRIu64 "%s\n", ctl_number(b, "page"),
-		       ctl_number(b, "server"),
-		       ctl_server_place(status_lookup(status, ctl_number(b, "server"))));
+			printf("block %" PRIu64, b->at.block);
+		printf(", page %" PRIu64 ", on core server %" PRIu32 "%s\n", b->at.page, b->server,
+		       ctl_server_place(status_lookup(status, b->server)));
 	}
+	if (status->bad_pages.n > BAD_PAGES_SHOWN)
+		printf("bad page: and %zu others\n", status->bad_pages.n - BAD_PAGES_SHOWN);
 }
 
-/* Core servers of a site and their space, from the status' list. */
-static json_t *site_summary(const json_t *site, const struct server_list *servers)
+static struct site_summaries sum_up_sites(const struct cluster_status *status)
 {
-	json_int_t cores = 0, access = 0, hints = 0, up = 0, total = 0, free_bytes = 0;
+	struct site_summaries all = {0};
 
-	FOR_EACH_IN(s, servers) {
-		if (strcmp(s->site, ctl_text(site, "name")) != 0)
-			continue;
-		bool core = s->kind == SERVER_CORE;
+	FOR_EACH_IN(site, &status->all_sites) {
+		struct site_summary *sum =
+			LIST_NEW(ctl_arena(), &all.sites, .id = site->id, .name = site->name);
 
-		cores += core;
-		access += s->kind == SERVER_ACCESS;
-		hints += s->kind == SERVER_HINT;
-		up += state_is_in_service(s->state);
-		total += core ? (json_int_t)s->total : 0;
-		free_bytes += core ? (json_int_t)s->free : 0;
+		FOR_EACH_IN(s, &status->servers) {
+			if (strcmp(s->site, site->name) != 0)
+				continue;
+			sum->core_servers += s->kind == SERVER_CORE;
+			sum->access_servers += s->kind == SERVER_ACCESS;
+			sum->hint_servers += s->kind == SERVER_HINT;
+			sum->up += state_is_in_service(s->state);
+			sum->total += s->kind == SERVER_CORE ? s->total : 0;
+			sum->free += s->kind == SERVER_CORE ? s->free : 0;
+		}
 	}
-	return json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "id",
-	                 (json_int_t)ctl_number(site, "id"), "name", ctl_text(site, "name"),
-	                 "core_servers", cores, "access_servers", access, "hint_servers", hints, "up", up,
-	                 "total", total, "free", free_bytes);
+	return all;
 }
 
-static json_t *summaries(const struct cluster_status *status)
-{
-	json_t *sites = json_array(), *s;
-	size_t i;
-
-	json_array_foreach(status_section(status, "sites"), i, s)
-		json_array_append_new(sites, site_summary(s, &status->servers));
-	return sites;
-}
-
-static const struct column site_columns[] = {
-	{"ID", 6, 2, cell_number, "id"},
-	{"SITE", -14, 1, ctl_text, "name"},
-	{"CORE", 5, 1, cell_number, "core_servers"},
-	{"ACCESS", 7, 1, cell_number, "access_servers"},
-	{"HINT", 5, 1, cell_number, "hint_servers"},
-	{"UP", 4, 1, cell_number, "up"},
-	{"TOTAL", 10, 1, cell_size, "total"},
-	{"FREE", 10, 0, cell_size, "free"},
+static const struct table_column site_columns[] = {
+	{"ID", 6, 2, CELL(site_summary, id)},
+	{"SITE", -14, 1, CELL(site_summary, name)},
+	{"CORE", 5, 1, CELL(site_summary, core_servers)},
+	{"ACCESS", 7, 1, CELL(site_summary, access_servers)},
+	{"HINT", 5, 1, CELL(site_summary, hint_servers)},
+	{"UP", 4, 1, CELL(site_summary, up)},
+	{"TOTAL", 10, 1, CELL_SIZE(site_summary, total)},
+	{"FREE", 10, 0, CELL_SIZE(site_summary, free)},
 	{0},
 };
 
 static void judge_old_programs(struct cluster_status *status)
 {
-	const json_t *old = status_section(status, "old_programs");
+	const struct number_list *old = &status->old_programs;
 
-	if (json_array_size(old) > 0)
-		PROBLEM_ADD(status, RESTART_PENDING, .more = (unsigned)json_array_size(old) - 1,
-		            .server = (server_id_t)json_integer_value(json_array_get(old, 0)));
+	if (old->n > 0)
+		PROBLEM_ADD(status, RESTART_PENDING, .more = (unsigned)old->n - 1,
+		            .server = (server_id_t)old->at[0]);
 }
 
 /* Each release once, with the number of its servers if there are several. */
 static void print_releases(const struct cluster_status *status)
 {
-	json_t *count = json_object(), *n;
+	struct named_number_list counts = {0};
 	unsigned known = 0;
-	const char *release;
 
 	FOR_EACH_IN(s, &status->servers) {
 		if (!s->has.version)
 			continue;
-		release = ctl_release_text(s->version, s->commit);
-		json_object_set_new(count, release, json_integer((json_int_t)ctl_number(count, release) + 1));
+		const char *release = ctl_release_text(s->version, s->commit);
+
+		if (!MAP_FIND(&counts, release))
+			LIST_NEW(ctl_arena(), &counts, .name = arena_text(ctl_arena(), release));
+		MAP_FIND(&counts, release)->value++;
 		known = MAX(known, (unsigned)s->level_known);
 	}
 	printf("release: ");
-	json_object_foreach(count, release, n)
-		if (json_object_size(count) == 1)
-			printf(" %s,", release);
+	FOR_EACH_IN(release, &counts)
+		if (counts.n == 1)
+			printf(" %s,", release->name);
 		else
-			printf(" %s on %" PRIu64 " servers,", release, (uint64_t)json_integer_value(n));
+			printf(" %s on %" PRIu64 " servers,", release->name, release->value);
 	printf(" level %" PRIu64 "%s\n", status->level,
 	       known > status->level ? "; the upgrade is not finished: see distcloud upgrade" : "");
-	json_decref(count);
 }
 
 static void print_snapshots(const json_t *snapshots)
@@ -239,24 +223,22 @@ static void print_backup(const struct cluster_status *status)
 
 static void print_status(const struct cluster_status *status)
 {
-	const json_t *files = status_section(status, "files");
-	json_t *sites;
+	const struct site_summaries all = sum_up_sites(status);
 
 	printf("health:   %s\n", status->health);
 	print_remedies(status);
 	drill_print_status(status);
 	printf("leader:   hint server %" PRIu32 ", term %" PRIu64 ", log committed to %" PRIu64 ", map %" PRIu64
 	       ", incarnation %" PRIu64 "\n",
-	       status->leader, status->term, status->commit, ctl_number(status->other, "map"),
-	       ctl_number(status->other, "incarnation"));
+	       status->leader, status->term, status->commit, status->map, status->incarnation);
 	print_releases(status);
 	print_votes(status);
 	FOR_EACH_IN(v, &status->votes)
 		print_copy(v, status->commit);
 	printf("files:    %" PRIu64 ", of them %" PRIu64 " with a write lease (open or not), %" PRIu64
 	       " with stale replicas, %" PRIu64 " to recover, %" PRIu64 " deleted but open\n",
-	       status->files, ctl_number(files, "held"), status->files_stale, status->files_unclean,
-	       ctl_number(files, "orphans"));
+	       status->files, status->files_leased, status->files_stale, status->files_unclean,
+	       status->files_orphaned);
 	if (status->has.catalog_bytes)
 		printf("catalog:  %s of %s\n", ctl_size_text(status->catalog_used),
 		       ctl_size_text(status->catalog_bytes));
@@ -268,39 +250,27 @@ static void print_status(const struct cluster_status *status)
 	durability_print_status(status);
 	print_snapshots(status_section(status, "snapshots"));
 	trash_print_status(status);
-	print_attention(status, files);
-	ctl_print_moves(status_section(status, "moves"), false);
+	print_attention(status);
+	ctl_print_moves(&status->moves, false);
 	print_bad_pages(status);
 	FOR_EACH_IN(w, &status->warnings)
 		printf("warning:  %s\n", w);
 	FOR_EACH_IN(w, &status->notices)
 		printf("notice:   %s\n", w);
 	putchar('\n');
-	sites = summaries(status);
-	table_print(site_columns, sites);
-	json_decref(sites);
+	table_print_list(site_columns, &all.sites);
 	putchar('\n');
-	print_servers(&status->servers);
+	table_print_list(server_columns, &status->servers);
 }
 
-static enum ctl_exit print_and_release(json_t *value)
-{
-	const enum ctl_exit code = ctl_print_json(value);
-
-	json_decref(value);
-	return code;
-}
-
-/* Takes over `status`. */
 static enum ctl_exit member_status(struct ctl *c, struct cluster_status *status)
 {
 	enum ctl_exit code = status->healthy ? CTL_OK : CTL_DEGRADED;
 
 	if (!c->json)
 		project_print_status(status);
-	else if (print_and_release(status_to_json(status)) != CTL_OK)
+	else if (PRINT_JSON(cluster_status, status) != CTL_OK)
 		code = CTL_FAILED;
-	status_free(status);
 	return code;
 }
 
@@ -323,10 +293,9 @@ static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 	problems_of_servers(status);
 	judge_old_programs(status);
 	if (c->json)
-		code = print_and_release(status_to_json(status));
+		code = PRINT_JSON(cluster_status, status);
 	else
 		print_status(status);
-	status_free(status);
 	return code == CTL_OK && !healthy ? CTL_DEGRADED : code;
 }
 
@@ -338,29 +307,24 @@ static enum ctl_exit ctl_server_list(struct ctl *c, const char *unused UNUSED)
 	if (!status)
 		return CTL_FAILED;
 	if (c->json)
-		code = print_and_release(servers_to_json(&status->servers));
+		code = PRINT_JSON(server_rows, &(struct server_rows){.servers = status->servers});
 	else
-		print_servers(&status->servers);
-	status_free(status);
+		table_print_list(server_columns, &status->servers);
 	return code;
 }
 
 static enum ctl_exit ctl_site_list(struct ctl *c, const char *unused UNUSED)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	json_t *sites;
-	enum ctl_exit code = CTL_OK;
+	struct site_summaries all;
 
 	if (!status)
 		return CTL_FAILED;
-	sites = summaries(status);
+	all = sum_up_sites(status);
 	if (c->json)
-		code = ctl_print_json(sites);
-	else
-		table_print(site_columns, sites);
-	json_decref(sites);
-	status_free(status);
-	return code;
+		return PRINT_JSON(site_summaries, &all);
+	table_print_list(site_columns, &all.sites);
+	return CTL_OK;
 }
 
 static const char status_help[] =
@@ -374,6 +338,7 @@ const struct command command_status = {
 	.words = "status",
 	.summary = "the cluster: votes, leader, files, sites, servers, space",
 	.help = status_help,
+	.results = RESULT(cluster_status),
 	.run = ctl_status,
 };
 
@@ -383,6 +348,7 @@ const struct command command_site_list = {
 	.help = "usage: distcloud site list\n\n"
 	        "Lists the sites, their servers, how many of these are up, and their space.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(site_summaries),
 	.run = ctl_site_list,
 };
 
@@ -396,5 +362,6 @@ const struct command command_server_list = {
 	.words = "server list",
 	.summary = "servers and their state",
 	.help = server_list_help,
+	.results = RESULT(server_rows),
 	.run = ctl_server_list,
 };

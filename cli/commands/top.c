@@ -62,11 +62,16 @@ void ctl_add_overview(struct ctl *c, struct cluster_status *status)
 {
 	const struct status_server *leader = status_find(status, status->leader);
 	json_t *overview = leader ? ctl_ask_server(c, leader, "overview", NULL) : NULL;
+	const struct cluster_status *more = status_from_json(status->arena,
+		json_pack("{s:O*, s:O*}", "warnings", json_object_get(overview, "monitor_warnings"), "checks",
+		          json_object_get(overview, "monitor_checks")));
 
 	status_take(status, "io", json_incref(json_object_get(overview, "io")));
 	status_take(status, "backup", json_incref(json_object_get(overview, "backup")));
-	status_take_texts(status, &status->warnings, json_object_get(overview, "monitor_warnings"));
-	status_take_problems(status, &status->checks, json_object_get(overview, "monitor_checks"));
+	FOR_EACH_IN(warning, &more->warnings)
+		LIST_APPEND(status->arena, &status->warnings, warning);
+	FOR_EACH_IN(check, &more->checks)
+		LIST_APPEND(status->arena, &status->checks, check);
 	json_decref(overview);
 }
 

@@ -3,6 +3,8 @@
  * The servers themselves are asked for their releases, since a leader of 0.1.0 knows nothing of them. Whether
  * the level may rise is for the leader alone to decide (quorum/node/level.c). */
 #include "cli/commands/commands.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/cluster.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -14,15 +16,19 @@
 #define SETTLE_SECONDS 2
 #define ASK_AGAIN_AFTER (200 * NSEC_MSEC)
 
-enum action { ACTION_NONE, ACTION_RESTART, ACTION_FINISH };
+#define UPGRADE_ACTIONS(X) X(ACTION_NONE, "none") X(ACTION_RESTART, "restart") X(ACTION_FINISH, "finish")
+SCHEMA_ENUM(upgrade_action, ACTION_UNKNOWN, UPGRADE_ACTIONS);
 
-struct plan {
-	unsigned level, newest; /* of the cluster; of the newest release that is in sight */
-	enum action action;
-	const struct status_server *server; /* to restart */
-	bool safe;
-	char *why;
-};
+#define UPGRADE_PLAN_FIELDS(X) \
+	X(ID, level, DOC("of the cluster")) \
+	X(ID, newest, JSON_KEY("level_newest"), DOC("of the newest release that is in sight")) \
+	X(LIST(status_server), servers) \
+	X(ENUM(upgrade_action), action, JSON_KEY("next")) \
+	X(ID, server_id, JSON_KEY("server"), NULLABLE, DOC("the one to restart")) \
+	X(LOCAL(const struct status_server *), server) \
+	X(FLAG, safe) \
+	X(TEXT, why)
+SCHEMA(upgrade_plan, UPGRADE_PLAN_FIELDS);
 
 /* Of a server that did not answer nothing is known. */
 static bool is_old(const struct status_server *server, unsigned newest)
@@ -56,42 +62,45 @@ static const struct status_server *first_unknown(const struct cluster_status *st
 	return NULL;
 }
 
-static void judge(const struct cluster_status *status, struct plan *p)
+static void judge(const struct cluster_status *status, struct upgrade_plan *p)
 {
 	const struct status_server *started = just_started(status), *unknown = first_unknown(status);
+	char *why;
 
 	p->safe = false;
 	if (p->action == ACTION_RESTART && started) {
-		p->why = mem_printf("%s server %" PRIu32 " has only just started", server_kind_text(started),
-		                    started->id);
-	} else if (p->action == ACTION_RESTART && p->server->keeper) {
+		why = mem_printf("%s server %" PRIu32 " has only just started", server_kind_text(started),
+		                 started->id);
+	} else if (p->action == ACTION_RESTART && p->server->has.keeper) {
 		p->safe = true;
-		p->why = mem_printf(
+		why = mem_printf(
 			"systemctl restart keeps its mount: programs and NFS clients only pause, and no "
 			"virtual machine has to move");
 	} else if (p->action == ACTION_RESTART) {
-		p->safe = ctl_may_stop(status, p->server, &p->why);
+		p->safe = ctl_may_stop(status, p->server, &why);
 	} else if (p->action == ACTION_FINISH && unknown) {
-		p->why = mem_printf("%s server %" PRIu32 " does not answer, so its release is not known: "
-		                    "start it. Once the upgrade is finished, an old release is refused",
-		                    server_kind_text(unknown), unknown->id);
+		why = mem_printf("%s server %" PRIu32 " does not answer, so its release is not known: "
+		                 "start it. Once the upgrade is finished, an old release is refused",
+		                 server_kind_text(unknown), unknown->id);
 	} else if (p->action == ACTION_FINISH) {
 		p->safe = true;
-		p->why = mem_printf("every server runs the new release; afterwards none can go back");
+		why = mem_printf("every server runs the new release; afterwards none can go back");
 	} else if (unknown) {
 		p->safe = true;
-		p->why = mem_printf("the cluster has the newest level, but %s server %" PRIu32 " is away: it "
-		                    "is refused if it runs an older release (distcloud status)",
-		                    server_kind_text(unknown), unknown->id);
+		why = mem_printf("the cluster has the newest level, but %s server %" PRIu32 " is away: it "
+		                 "is refused if it runs an older release (distcloud status)",
+		                 server_kind_text(unknown), unknown->id);
 	} else {
 		p->safe = true;
-		p->why = mem_printf("no server waits for a restart, and the cluster has the newest level");
+		why = mem_printf("no server waits for a restart, and the cluster has the newest level");
 	}
+	p->why = arena_take_text(ctl_arena(), why);
 }
 
-static struct plan make_plan(const struct cluster_status *status)
+static struct upgrade_plan make_plan(const struct cluster_status *status)
 {
-	struct plan p = {.level = (unsigned)status->level, .newest = WIRE_LEVEL};
+	struct upgrade_plan p = {.level = (unsigned)status->level, .newest = WIRE_LEVEL,
+	                         .servers = status->servers};
 
 	FOR_EACH_IN(s, &status->servers)
 		p.newest = MAX(p.newest, (unsigned)s->level_known);
@@ -99,6 +108,7 @@ static struct plan make_plan(const struct cluster_status *status)
 		if ((is_old(s, p.newest) || s->old_program) &&
 		    (!p.server || rank(status, s) < rank(status, p.server)))
 			p.server = s;
+	p.server_id = p.server ? p.server->id : 0;
 	p.action = p.server ? ACTION_RESTART : p.level < p.newest ? ACTION_FINISH : ACTION_NONE;
 	judge(status, &p);
 	return p;
@@ -113,25 +123,25 @@ static const char *needs(const struct status_server *server, unsigned newest)
 	return server->has.version ? "-" : "?";
 }
 
-static const char *cell_release(const json_t *row, const char *key UNUSED)
-{
-	return ctl_release_text(ctl_text(row, "version"), ctl_text(row, "commit"));
-}
+struct upgrade_row {
+	struct status_server server; /* first, so that the row serves as a server */
+	const char *release, *needs;
+};
 
-static const struct column columns[] = {
-	{"ID", 6, 2, cell_number, "id"},
-	{"KIND", -7, 1, ctl_text, "kind"},
-	{"SITE", -14, 1, ctl_text, "site"},
-	{"ADDRESS", -22, 1, ctl_text, "addr"},
-	{"STATE", -8, 1, ctl_text, "state"},
-	{"RELEASE", -16, 1, cell_release, NULL},
-	{"NEEDS", 0, 0, ctl_text, "needs"},
+static const struct table_column columns[] = {
+	{"ID", 6, 2, CELL(status_server, id)},
+	{"KIND", -7, 1, .cell = cell_server_kind},
+	{"SITE", -14, 1, CELL(status_server, site)},
+	{"ADDRESS", -22, 1, CELL(status_server, addr), .grows = true},
+	{"STATE", -8, 1, .cell = cell_server_state},
+	{"RELEASE", -16, 1, CELL(upgrade_row, release)},
+	{"NEEDS", 0, 0, CELL(upgrade_row, needs)},
 	{0},
 };
 
-static void print_plan(const struct cluster_status *status, const struct plan *p)
+static void print_plan(const struct cluster_status *status, const struct upgrade_plan *p)
 {
-	json_t *rows = servers_to_json(&status->servers);
+	DEFINE_LIST(upgrade_rows, struct upgrade_row) rows = {0};
 
 	printf("level:    %u (distcloud %s)%s\n", p->level, level_version(p->level),
 	       p->level < p->newest ? "; any server can go back until the upgrade is finished" : "");
@@ -146,31 +156,10 @@ static void print_plan(const struct cluster_status *status, const struct plan *p
 		printf("done:     %s\n\n", p->why);
 	else
 		printf("safe now: %s, %s\n\n", p->safe ? "yes" : "no", p->why);
-	for (size_t k = 0; k < status->servers.n; k++)
-		json_object_set_new(json_array_get(rows, k), "needs",
-		                    json_string(needs(status->servers.at[k], p->newest)));
-	table_print_widened(columns, rows, "addr");
-	json_decref(rows);
-}
-
-static enum ctl_exit show(const struct ctl *c, const struct cluster_status *status, const struct plan *p)
-{
-	static const char *const action[] = {"none", "restart", "finish"};
-	enum ctl_exit code = CTL_OK;
-
-	if (c->json) {
-		json_t *o = json_pack("{s:i, s:i, s:o, s:s, s:o?, s:b, s:s}", "level", (int)p->level,
-		                      "level_newest", (int)p->newest, "servers",
-		                      servers_to_json(&status->servers), "next", action[p->action], "server",
-		                      p->server ? json_integer(p->server->id) : NULL, "safe", p->safe, "why",
-		                      p->why);
-
-		code = ctl_print_json(o);
-		json_decref(o);
-	} else {
-		print_plan(status, p);
-	}
-	return code == CTL_OK && !p->safe ? CTL_DEGRADED : code;
+	FOR_EACH_IN(s, &status->servers)
+		LIST_NEW(ctl_arena(), &rows, .server = *s, .needs = needs(s, p->newest),
+		         .release = arena_text(ctl_arena(), ctl_release_text(s->version, s->commit)));
+	table_print_list(columns, &rows);
 }
 
 /* --- finishing --- */
@@ -196,26 +185,12 @@ static bool say_old(const struct cluster_status *status, unsigned newest)
 	return true;
 }
 
-/* A new leader has to hear every server first. */
-static int order_level(struct ctl *c, json_t **reply)
+static void say_finished(const struct cluster_status *status, const struct upgrade_finished *reply)
 {
-	const nsec_t end = clock_boottime() + c->timeout;
-	int rc;
-
-	while ((rc = ctl_ask_leader(c, "upgrade-finish", NULL, reply)) == -EREMOTEIO &&
-	       json_is_true(json_object_get(*reply, "again")) && clock_boottime() < end) {
-		json_decref(*reply);
-		ask_pause(c->ask, ASK_AGAIN_AFTER);
-	}
-	return rc;
-}
-
-static void say_finished(const struct cluster_status *status, const json_t *reply)
-{
-	const unsigned level = (unsigned)ctl_number(reply, "level");
+	const unsigned level = (unsigned)reply->level;
 	const struct status_server *unknown = first_unknown(status);
 
-	if (!json_is_true(json_object_get(reply, "changed"))) {
+	if (!reply->changed) {
 		printf("nothing to do: the cluster is at level %u already\n", level);
 		return;
 	}
@@ -226,25 +201,25 @@ static void say_finished(const struct cluster_status *status, const json_t *repl
 		       server_kind_text(unknown), unknown->id);
 }
 
-static enum ctl_exit finish(struct ctl *c, const struct cluster_status *status, const struct plan *p)
+static enum ctl_exit finish(struct ctl *c, const struct cluster_status *status, const struct upgrade_plan *p)
 {
-	enum ctl_exit code = CTL_FAILED;
-	json_t *reply = NULL;
+	const nsec_t end = clock_boottime() + c->timeout;
+	struct upgrade_finished reply;
+	struct admin_refusal refusal;
 	int rc;
 
 	if (p->level < p->newest && say_old(status, p->newest))
 		return CTL_FAILED;
-	rc = order_level(c, &reply);
-	if (rc == -EREMOTEIO) {
-		fail(CANNOT "%s", ctl_text(reply, "error"));
-	} else if (rc == 0 && c->json) {
-		code = ctl_print_json(reply);
-	} else if (rc == 0) {
-		say_finished(status, reply);
-		code = CTL_OK;
-	}
-	json_decref(reply);
-	return code;
+	/* A new leader has to hear every server first. */
+	while ((rc = TRY_LEADER(c, upgrade_finish, NULL, &reply, &refusal)) == -EREMOTEIO && refusal.again &&
+	       clock_boottime() < end)
+		ask_pause(c->ask, ASK_AGAIN_AFTER);
+	if (rc < 0)
+		return rc == -EREMOTEIO ? fail_with(CTL_FAILED, CANNOT "%s", refusal.error) : CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(upgrade_finished, &reply);
+	say_finished(status, &reply);
+	return CTL_OK;
 }
 
 static const struct command_option option_finish = {.name = "finish"};
@@ -252,18 +227,20 @@ static const struct command_option option_finish = {.name = "finish"};
 static enum ctl_exit ctl_upgrade(struct ctl *c, const char *unused UNUSED)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	enum ctl_exit code;
-	struct plan plan;
+	struct upgrade_plan plan;
 
 	if (!status)
 		return CTL_FAILED;
 	ctl_complete_problems(c, status);
 	ctl_add_releases(c, status);
 	plan = make_plan(status);
-	code = ctl_has(c, &option_finish) ? finish(c, status, &plan) : show(c, status, &plan);
-	mem_free(plan.why);
-	status_free(status);
-	return code;
+	if (ctl_has(c, &option_finish))
+		return finish(c, status, &plan);
+	if (!c->json)
+		print_plan(status, &plan);
+	else if (PRINT_JSON(upgrade_plan, &plan) != CTL_OK)
+		return CTL_FAILED;
+	return plan.safe ? CTL_OK : CTL_DEGRADED;
 }
 
 static const char upgrade_help[] =
@@ -279,5 +256,6 @@ const struct command command_upgrade = {
 	.help = upgrade_help,
 	.options = OPTIONS(&option_finish),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULTS({schema_upgrade_plan, NULL}, {schema_upgrade_finished, "With --finish"}),
 	.run = ctl_upgrade,
 };

@@ -23,7 +23,7 @@ static json_t *order_args(const struct vote_wish_text *wish, unsigned n)
 	for (unsigned i = 0; i < n; i++)
 		json_array_append_new(servers,
 		                      json_pack("{s:I, s:s, s:s*}", "id", (json_int_t)wish[i].id, "goal",
-		                                vote_goal_name(wish[i].goal), "addr", wish[i].addr));
+		                                hint_goal_name(wish[i].goal), "addr", wish[i].addr));
 	return json_pack("{s:o}", "servers", servers);
 }
 

@@ -9,12 +9,14 @@
 
 #include "cli/host/system.h"
 #include "common/base/clock.h"
-#include "common/server/admin.h"
 #include "common/server/serving.h"
 
 #define LOOK_EVERY (500 * NSEC_MSEC)
 #define LEADER_WITHIN (4 * NSEC_SEC)
 #define LACK_BYTES 512
+
+#define WAIT_RESULT_FIELDS(X) X(FLAG, ready) X(TEXT, why, DOC("why not"))
+SCHEMA(wait_result, WAIT_RESULT_FIELDS);
 
 static PRINTF(2, 3) bool lacks(char lack[LACK_BYTES], const char *fmt, ...)
 {
@@ -41,7 +43,7 @@ static bool cores_are_known(const struct server_list *servers, char lack[LACK_BY
 static bool has_logs(const struct cluster_status *status, const struct status_server *core)
 {
 	FOR_EACH_IN(home, &status->homes)
-		if (ids_have(&home->servers, core->id))
+		if (numbers_have(&home->servers, core->id))
 			return true;
 	return false;
 }
@@ -90,7 +92,7 @@ static bool policy_allows(const struct cluster_status *status, char lack[LACK_BY
 static bool answers(struct ctl *c, const struct config *access, char lack[LACK_BYTES])
 {
 	struct cluster_status *status;
-	bool does;
+	CTL_ARENA_SCOPE;
 
 	if (serving_until(access->directory) <= clock_boottime())
 		return lacks(lack,
@@ -100,10 +102,8 @@ static bool answers(struct ctl *c, const struct config *access, char lack[LACK_B
 	status = ctl_get_status(c);
 	if (!status)
 		return ask_blames_cert(ask_reason(c->ask)) || lacks(lack, "the leader does not answer");
-	does = cores_are_known(&status->servers, lack) && cores_suffice(status, access->id, lack) &&
+	return cores_are_known(&status->servers, lack) && cores_suffice(status, access->id, lack) &&
 	       policy_allows(status, lack);
-	status_free(status);
-	return does;
 }
 
 /* The one that is called access, or else the first. */
@@ -137,7 +137,6 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 	static struct config server;
 	enum ctl_exit code = CTL_OK;
 	bool ready;
-	json_t *o;
 
 	if (!load_access(c, &server))
 		return CTL_FAILED;
@@ -151,16 +150,15 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 		memcpy(told, lack, sizeof(told));
 		ask_pause(c->ask, LOOK_EVERY);
 	}
-	o = json_pack("{s:b, s:o}", "ready", ready, "why", admin_text(ready ? "" : lack));
 	if (c->json)
-		code = ctl_print_json(o);
+		code = PRINT_JSON(wait_result,
+		                  (&(struct wait_result){.ready = ready, .why = ready ? "" : lack}));
 	else if (ready)
 		puts("the datastore answers");
 	else
 		printf("the datastore does not answer after %g s: %s; see distcloud status, and then start "
 		       "the guests by hand\n",
 		       (double)limit / NSEC_SEC, lack);
-	json_decref(o);
 	return code == CTL_OK && !ready ? CTL_DEGRADED : code;
 }
 
@@ -171,5 +169,6 @@ const struct command command_wait = {
 		"Waits until this machine's access server reaches a majority of the voters, and enough core\n"
 		"servers run for guests to read and commit. distcloud-wait.service runs this at boot, before\n"
 		"Proxmox VE and libvirt start guests. Exit code 1 if the time is over first.\n",
+	.results = RESULT(wait_result),
 	.run = ctl_wait,
 };

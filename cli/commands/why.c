@@ -470,11 +470,11 @@ static void add_problems(const struct cluster_status *status, json_t *why)
 		if (p->about == ABOUT_DATA &&
 		    (p->ino == ctl_number(why, "ino") || is_involved(why, p->server) ||
 		     (p->peer && is_involved(why, p->peer))))
-			json_array_append_new(list, problem_to_json(p));
+			json_array_append_new(list, TO_JSON(status_problem, p));
 	FOR_EACH_IN(p, &status->checks)
 		if (p->code == PROBLEM_ROLLBACK_INTERRUPTED &&
 		    (interrupted || p->ino == ctl_number(why, "ino")))
-			json_array_append_new(list, problem_to_json(p));
+			json_array_append_new(list, TO_JSON(status_problem, p));
 	json_object_set_new(why, "problems", list);
 }
 
@@ -514,7 +514,7 @@ static struct cluster_status *status_or_empty(struct ctl *c)
 {
 	struct cluster_status *status = ctl_get_status(c);
 
-	return status ? status : status_new();
+	return status ? status : status_new(ctl_arena());
 }
 
 /* The leader does not answer, or does not know the path. A request may wait all the same, such as the one that
@@ -536,7 +536,6 @@ static void say_without_catalog(struct ctl *c, bool leader, const char *path, js
 		printf("%s:\n", ctl_shown(path));
 		why_print_waits(why);
 	}
-	status_free(status);
 	json_decref(why);
 }
 
@@ -559,7 +558,6 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 		if (status->problems.n > 0 && !status_section(status, "project"))
 			ctl_add_bad_pages(c, status, ctl_number(why, "ino"));
 		add_problems(status, why);
-		status_free(status);
 		code = say(why, c->json);
 		if (c->json && ctl_print_json(why) != CTL_OK)
 			code = CTL_FAILED;

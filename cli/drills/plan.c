@@ -177,7 +177,7 @@ static bool targets_allow(const struct cluster_status *status, const struct serv
 		return fail_into(why, "the other hint servers have no majority of the votes");
 	FOR_EACH_IN(s, targets) {
 		const struct status_home *home = home_around(status, s->id);
-		const char *site = s->site, *narrow = status_site(status, site)->narrow_project;
+		const char *site = s->site, *narrow = status_narrow_project(status, site);
 
 		if (home)
 			return refuse_home(site, home->path, why);
@@ -202,7 +202,7 @@ static bool choose_named(const json_t *settings, struct drill_plan *p)
 		    (json_object_get(settings, "site")
 		             ? strcmp(s->site, ctl_shown(site)) == 0 || strcmp(s->site, site) == 0
 		             : s->id == ctl_number(settings, "server")))
-			LIST_ADD(&p->targets, s);
+			LIST_APPEND(ctl_arena(), &p->targets, s);
 	if (p->targets.n > 0)
 		return targets_allow(p->status, &p->targets, p->why);
 	if (json_object_get(settings, "site"))
@@ -225,12 +225,11 @@ static bool choose_next(struct drill_plan *p)
 		if (drill_is_breakable(s) && targets_allow(p->status, &one, p->why) &&
 		    (!best || (server_id_t)(s->id - after - 1) < (server_id_t)(best->id - after - 1)))
 			best = s;
-		mem_free(one.at);
 	}
 	if (!best)
 		return false;
 	p->why[0] = '\0';
-	LIST_ADD(&p->targets, best);
+	LIST_APPEND(ctl_arena(), &p->targets, best);
 	return true;
 }
 
@@ -254,8 +253,6 @@ static void describe(const json_t *settings, struct drill_plan *p)
 
 void drill_plan_free(struct drill_plan *p)
 {
-	mem_free(p->targets.at);
-	status_free(p->status);
 	*p = (struct drill_plan){0};
 }
 

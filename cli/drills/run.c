@@ -127,7 +127,6 @@ static bool prepare(struct run *r)
 		struct cluster_status *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
 		const bool ready = status && !why[0] && is_prepared(r, status, lacks);
 
-		status_free(status);
 		if (ready)
 			return true;
 		if (r->result || why[0] || clock_boottime() > end)
@@ -172,7 +171,7 @@ static const struct status_server *note_down(struct run *r, const struct cluster
 		const bool known = servers_find(&r->down, s->id);
 
 		if (has_problem(status, s) && !known)
-			LIST_ADD(&r->down, s);
+			LIST_APPEND(ctl_arena(), &r->down, s);
 		else if (known && !has_problem(status, s))
 			back = s;
 	}
@@ -196,7 +195,6 @@ static void watch_fault(struct run *r)
 		if (why[0])
 			ends(r, DRILL_RESULT_ABORTED, why);
 		judge_load(r);
-		status_free(status);
 	}
 	r->undone_at = MIN(clock_boottime(), end);
 	if (!r->result && r->down.n < r->plan.targets.n)
@@ -245,7 +243,6 @@ static bool wait_for_recovery(struct run *r)
 			          status ? status->health : "");
 			over = !ends(r, DRILL_RESULT_FAILED, why);
 		}
-		status_free(status);
 		if (healthy_at && now - healthy_at >= HEALTHY_FOR) {
 			put_ms(r, "recovery_ms", healthy_at - r->undone_at);
 			return true;
@@ -422,7 +419,6 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 		code = run_drill(&r);
 	}
 	json_decref(r.report);
-	mem_free(r.down.at);
 	json_decref(r.settings);
 	drill_plan_free(&r.plan);
 	json_decref(state);

@@ -85,7 +85,6 @@ static bool waits_for_all(struct ctl *c, struct watch *w)
 		begins = !why[0] && !w->since && drill_phase_of(running) == DRILL_PHASE_FAULT;
 		if (drill_phase_of(running) == DRILL_PHASE_RECOVERY && !why[0])
 			fail_into(why, "it is over");
-		status_free(status);
 		if (!begins)
 			ask_pause(c->ask, LOOK_EVERY / 2);
 	}
@@ -127,7 +126,6 @@ static void hold(struct ctl *c, struct watch *w, nsec_t deadline, char why[WHY_B
 		status = watch_look(c, w, TROUBLE_LASTS, why);
 		over = drill_phase_of(drill_running(status_section(status, "drill"), w->id)) ==
 		       DRILL_PHASE_RECOVERY;
-		status_free(status);
 		if (!over && !why[0])
 			ask_pause(c->ask, MAX(MIN(deadline - clock_boottime(), LOOK_EVERY), 0));
 	}

@@ -235,6 +235,5 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused UNUSED)
 	p.keys = c->keys ? &c->keys->ring : NULL;
 	network_check(&p, &r);
 	network_plan_fini(&p);
-	status_free(status);
 	return report_end(&r);
 }

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "cli/base/ctl.h"
-#include "common/admin/status/codec.h"
+#include "common/admin/status/status.h"
 
 #define WAY_MAIL "/mail"        /* no program is called so */
 #define WAY_TURN_MS 90000       /* three looks, for the voter before this one to mail */

@@ -177,7 +177,6 @@ static void look_and_deliver(struct run *r, bool led)
 			deliver(r, json_string_value(name));
 	json_decref(due);
 	free(drill);
-	status_free(status);
 }
 
 /* --- telling the leader --- */

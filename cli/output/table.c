@@ -159,3 +159,13 @@ const char *cell_size(const json_t *row, const char *key)
 {
 	return ctl_size_text(ctl_number(row, key));
 }
+
+const char *cell_server_kind(const void *server)
+{
+	return server_kind_text(server);
+}
+
+const char *cell_server_state(const void *server)
+{
+	return server_state_text(server);
+}

@@ -26,6 +26,7 @@ struct table_column {
 	CELL_BY(_Generic(((struct type *)0)->member, uint64_t: cell_byte_count), type, member)
 const char *cell_text(const void *member), *cell_u32(const void *member), *cell_u64(const void *member);
 const char *cell_byte_count(const void *member);
+const char *cell_server_kind(const void *server), *cell_server_state(const void *server); /* of the status */
 
 void table_print_list(const struct table_column *columns, const void *list); /* one of DEFINE_LIST() */
 const char *table_row_text(const struct table_column *columns, const void *row); /* NULL: the titles */

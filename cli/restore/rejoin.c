@@ -390,7 +390,6 @@ static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 		puts("no server of this configuration needs anything");
 	json_decref(o);
 	json_decref(j->restored);
-	status_free(j->status);
 	free(path);
 	mem_free(j);
 	return code;

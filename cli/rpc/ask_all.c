@@ -1,5 +1,5 @@
 /* Questions to servers themselves, not to the leader. */
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -101,21 +101,23 @@ void ctl_ask_all(struct ctl *c, const struct server_list *servers, enum server_k
 	}
 }
 
-static void add_release(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
+static void add_release(struct ctl *c UNUSED, const struct status_server *server, struct server_stats *stats,
+                        void *ctx)
 {
-	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
-	                                   "unreached_hints", "keeper", "tls", "http_any_name"};
 	struct cluster_status *status = ctx;
 	struct status_server *s = status_find(status, server->id);
 
-	if (!answer)
+	if (!stats)
 		return;
-	STATUS_SET(s, level_known, WIRE_LEVEL_OLDEST); /* 0.1.0 does not say */
-	for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
-		server_take(s, keys[k], json_incref(json_object_get(answer, keys[k])));
-	server_take(s, "site_configured", json_incref(json_object_get(answer, "site")));
+#define COPY(member) (s->member = stats->member, s->has.member = stats->has.member)
+	COPY(version), COPY(commit), COPY(old_program), COPY(up_seconds);
+	COPY(unreached_hints), COPY(keeper), COPY(tls), COPY(http_any_name);
+#undef COPY
+	/* Release 0.1.0 does not say its level. */
+	FIELD_SET(s, level_known, stats->has.level_known ? stats->level_known : WIRE_LEVEL_OLDEST);
+	FIELD_SET(s, site_configured, stats->site);
 	if (s->old_program)
-		json_array_append_new(status_section(status, "old_programs"), json_integer(s->id));
+		numbers_append(status->arena, &status->old_programs, s->id);
 }
 
 void ctl_add_releases(struct ctl *c, struct cluster_status *status)
@@ -124,12 +126,11 @@ void ctl_add_releases(struct ctl *c, struct cluster_status *status)
 
 	FOR_EACH_IN(s, &status->servers)
 		if (server_runs(s))
-			LIST_ADD(&running, s);
-	json_object_set_new(status->other, "old_programs", json_array());
+			LIST_APPEND(ctl_arena(), &running, s);
+	status->has.old_programs = true;
 	if (!status->has.level)
-		STATUS_SET(status, level, WIRE_LEVEL_OLDEST);
-	ctl_ask_all(c, &running, 0, "stats", NULL, add_release, status);
-	mem_free(running.at);
+		FIELD_SET(status, level, WIRE_LEVEL_OLDEST);
+	CALL_ALL(c, &running, 0, stats, NULL, add_release, status);
 }
 
 const char *ctl_release_text(const char *version, const char *commit)

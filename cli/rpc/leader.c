@@ -1,4 +1,4 @@
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
 
 #include "common/base/clock.h"
 
@@ -200,13 +200,10 @@ json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
 
 struct cluster_status *ctl_get_status(struct ctl *c)
 {
-	json_t *status = NULL;
-	int rc = ctl_ask_leader(c, "status", NULL, &status);
+	struct cluster_status *status = arena_alloc(ctl_arena(), sizeof(*status));
 
-	if (rc == 0)
-		return status_from_json(status);
-	if (rc == -EREMOTEIO)
-		fail("status: %s", ctl_text(status, "error"));
-	json_decref(status);
-	return NULL;
+	if (!CALL_LEADER_ABOUT(c, "status", status, NULL, status))
+		return NULL;
+	status_adopt(status, ctl_arena());
+	return status;
 }

@@ -6,15 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-json_t *ctl_get_certs(struct ctl *c)
+const struct certs_reply *ctl_get_certs(struct ctl *c)
 {
-	json_t *reply = NULL;
-	const int rc = ctl_ask_leader(c, "certs", NULL, &reply);
+	struct certs_reply *reply = arena_alloc(ctl_arena(), sizeof(*reply));
+	const int rc = TRY_LEADER(c, certs, NULL, reply, NULL);
 
-	if (rc == 0)
-		return reply;
-	json_decref(reply);
-	return rc == -EREMOTEIO ? json_object() : NULL;
+	return rc == 0 || rc == -EREMOTEIO ? reply : NULL;
 }
 
 /* --- one server --- */
@@ -34,17 +31,6 @@ static void host_of(const struct status_server *server, char out[ADDR_TEXT_MAX])
 	if (config_split_address(server->addr, host, sizeof(host), &port) < 0)
 		host[0] = '\0';
 	config_plain_host(host, out);
-}
-
-static const json_t *find_id(const json_t *list, uint64_t id)
-{
-	const json_t *o;
-	size_t i;
-
-	json_array_foreach(list, i, o)
-		if (ctl_number(o, "id") == id)
-			return o;
-	return NULL;
 }
 
 static uint64_t id_range(server_id_t id)
@@ -117,30 +103,31 @@ static void unite(struct member *all, size_t n, bool by_ids)
 
 static struct machine *machine_new(const struct member *all, size_t n, size_t index)
 {
-	struct machine *machine = mem_new(sizeof(*machine));
+	struct machine *machine = arena_alloc(ctl_arena(), sizeof(*machine));
 
 	*machine = (struct machine){.name = "", .host_name = "", .site = all[index].entry->site};
 	for (const struct member *m = all; m < all + n; m++) {
 		if (m->machine != index)
 			continue;
-		LIST_ADD(&machine->servers, m->entry);
+		LIST_APPEND(ctl_arena(), &machine->servers, m->entry);
 		machine->name = machine->name[0] ? machine->name : m->name;
 		machine->host_name = machine->host_name[0] ? machine->host_name : m->host_name;
 	}
 	return machine;
 }
 
-struct machine_list machines_of(const struct cluster_status *status, const json_t *certs)
+struct machine_list machines_of(const struct cluster_status *status, const struct certs_reply *certs)
 {
 	const size_t n = status ? status->servers.n : 0;
 	struct member *all = mem_new_array(n + 1, sizeof(*all));
 	struct machine_list machines = {0};
 
 	for (size_t i = 0; i < n; i++) {
+		const struct cert_record *cert = certs ? certs_find(certs, status->servers.at[i]->id) : NULL;
 		struct member *m = &all[i];
 
 		m->entry = status->servers.at[i];
-		m->host_name = ctl_text(find_id(certs, m->entry->id), "machine");
+		m->host_name = cert ? cert->machine : "";
 		m->name = *m->entry->machine ? m->entry->machine : m->entry->host;
 		m->name = m->name[0] ? m->name : m->host_name;
 		m->machine = i;
@@ -152,18 +139,9 @@ struct machine_list machines_of(const struct cluster_status *status, const json_
 	unite(all, n, false);
 	for (size_t i = 0; i < n; i++)
 		if (all[i].machine == i)
-			LIST_ADD(&machines, machine_new(all, n, i));
+			LIST_APPEND(ctl_arena(), &machines, machine_new(all, n, i));
 	mem_free(all);
 	return machines;
-}
-
-void machines_free(struct machine_list *machines)
-{
-	FOR_EACH_IN(machine, machines) {
-		mem_free(machine->servers.at);
-		mem_free(machine);
-	}
-	mem_free(machines->at);
 }
 
 /* --- finding one --- */
@@ -200,22 +178,23 @@ struct machine_list machines_called(const struct machine_list *machines, const c
 	for (unsigned pass = 0; pass < 2 && name[0] && found.n == 0; pass++)
 		FOR_EACH_IN(machine, machines)
 			if (pass == 0 ? has_name(machine, name) : has_host(machine, name))
-				LIST_ADD(&found, machine);
+				LIST_APPEND(ctl_arena(), &found, machine);
 	return found;
 }
 
-const struct machine *machine_with(const struct machine_list *machines, const json_t *certs, server_id_t id)
+const struct machine *machine_with(const struct machine_list *machines, const struct certs_reply *certs,
+                                   server_id_t id)
 {
-	const json_t *cert = find_id(certs, id);
+	const struct cert_record *cert = certs ? certs_find(certs, id) : NULL;
 	const struct machine *former = NULL;
 
 	FOR_EACH_IN(machine, machines) {
 		if (servers_find(&machine->servers, id))
 			return machine;
 		FOR_EACH_IN(server, &machine->servers)
-			if (cert && ctl_number(cert, "kind") != SERVER_ADMIN &&
+			if (cert && cert->kind != SERVER_ADMIN &&
 			    id_range(server->id) == id_range(id) &&
-			    same_text(machine->host_name, ctl_text(cert, "machine")))
+			    same_text(machine->host_name, cert->machine))
 				former = machine;
 	}
 	return former;

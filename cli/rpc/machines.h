@@ -2,13 +2,14 @@
  * addresses. Machines from one image share a host name, and a reinstalled one has its predecessor's address. */
 #pragma once
 
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/certs.h"
 
 /* Once a machine's ten ids are used, it gets the same again, raised by multiples of this. */
 #define MACHINE_IDS_AGAIN 10000
 
-/* The leader's answer to "certs"; an empty object if its level has none. NULL, with a message: no leader. */
-json_t *ctl_get_certs(struct ctl *c);
+/* The leader's answer to "certs"; an empty one if its level has none. NULL, with a message: no leader. */
+const struct certs_reply *ctl_get_certs(struct ctl *c);
 
 struct machine {
 	const char *name;      /* "" if it is unknown */
@@ -19,14 +20,14 @@ struct machine {
 
 DEFINE_LIST(machine_list, struct machine);
 
-/* `certs`: the list in the answer above, or NULL. The machines point into it, and into the status. */
-struct machine_list machines_of(const struct cluster_status *status, const json_t *certs);
-void machines_free(struct machine_list *machines);
-/* Some of them, also those with that address; mem_free() only its `at`. */
+/* `certs`: the answer above, or NULL. The machines point into it, and into the status. */
+struct machine_list machines_of(const struct cluster_status *status, const struct certs_reply *certs);
+/* Some of them, also those with that address. */
 struct machine_list machines_called(const struct machine_list *machines, const char *name);
 
 /* The machine of a server, also of one of which only a certificate is left. NULL: none. */
-const struct machine *machine_with(const struct machine_list *machines, const json_t *certs, server_id_t id);
+const struct machine *machine_with(const struct machine_list *machines, const struct certs_reply *certs,
+                                   server_id_t id);
 const char *machine_address(const struct machine *m); /* without a port; until the next call */
 const char *machine_label(const struct machine *m); /* its name, or else its address; until the next call */
 /* "core server 11, core server 12 and hint server 18"; mem_free() it. */

@@ -1,7 +1,7 @@
 /* What the status of an earlier leader lacks. One of 0.2.0 has no codes. One of 0.1.0 has no list of problems,
  * and does not know that a core server has started again: it shows one as up until the session of the process
  * before has lapsed, even if the new one has an empty disk. */
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -16,7 +16,7 @@ static void problems_from_text(struct cluster_status *status)
 	const size_t head = strlen(HEALTH_DEGRADED);
 	const char *p = strncmp(status->health, HEALTH_DEGRADED, head) == 0 ? status->health + head : NULL;
 
-	LIST_BEGIN(&status->problems);
+	status->has.problems = true;
 	while (p) {
 		const char *end = strstr(p, "; "), *space = strchr(p, ' ');
 		const bool named = space && strncmp(space, " server ", 8) == 0;
@@ -24,14 +24,14 @@ static void problems_from_text(struct cluster_status *status)
 		struct status_problem *one = status_new_problem(status);
 
 		STATUS_SET_TEXT(status, one, text, text);
-		STATUS_SET(one, remedy, REMEDY);
-		STATUS_SET(one, server, named ? (server_id_t)strtoul(space + 8, NULL, 10) : 0);
-		STATUS_SET(one, about,
+		FIELD_SET(one, remedy, REMEDY);
+		FIELD_SET(one, server, named ? (server_id_t)strtoul(space + 8, NULL, 10) : 0);
+		FIELD_SET(one, about,
 		           !named      ? ABOUT_DATA
 		           : *p == 'h' ? ABOUT_VOTES
 		           : *p == 'a' ? ABOUT_ACCESS
 		                       : ABOUT_DATA);
-		LIST_ADD(&status->problems, one);
+		LIST_APPEND(status->arena, &status->problems, one);
 		mem_free(text);
 		p = end ? end + 2 : NULL;
 	}
@@ -39,21 +39,21 @@ static void problems_from_text(struct cluster_status *status)
 
 static void add_checks(struct cluster_status *status)
 {
-	LIST_BEGIN(&status->checks);
+	status->has.checks = true;
 	FOR_EACH_IN(one, &status->problems) {
 		const struct problem p = {PROBLEM_OLD_PROBLEM, .server = one->server, .detail = one->text,
 		                          .other = one->remedy};
 		struct status_problem *check = problem_check(status, &p);
 
-		STATUS_SET(one, code, check->code);
-		STATUS_SET(one, severity, check->severity);
-		STATUS_SET(one, culprit, check->culprit);
-		LIST_ADD(&status->checks, check);
+		FIELD_SET(one, code, check->code);
+		FIELD_SET(one, severity, check->severity);
+		FIELD_SET(one, culprit, check->culprit);
+		LIST_APPEND(status->arena, &status->checks, check);
 	}
 	FOR_EACH_IN(text, &status->warnings) {
 		const struct problem p = {PROBLEM_OLD_WARNING, .detail = text};
 
-		LIST_ADD(&status->checks, problem_check(status, &p));
+		LIST_APPEND(status->arena, &status->checks, problem_check(status, &p));
 	}
 }
 
@@ -65,29 +65,26 @@ static bool is_named(const struct cluster_status *status, const struct status_se
 	return false;
 }
 
-static void compare_session(struct ctl *c, const struct status_server *server, json_t *answer, void *status)
+static void compare_session(struct ctl *c UNUSED, const struct status_server *server,
+                            struct server_stats *stats, void *status)
 {
-	const json_t *session = json_object_get(answer, "session");
-
-	(void)c;
 	if (server->state == SERVER_DRAINED || is_named(status, server))
 		return;
 	/* Where this machine cannot reach a core server, the leader's word stands. */
-	if (answer &&
-	    (!json_is_true(json_object_get(session, "valid")) || ctl_number(session, "id") != server->session))
+	if (stats && (!stats->session.valid || stats->session.id != server->session))
 		PROBLEM_ADD(status, CORE_DOWN, .server = server->id);
 }
 
 void ctl_complete_problems(struct ctl *c, struct cluster_status *status)
 {
-	const bool listed = status->problems.at != NULL;
+	const bool listed = status->has.problems;
 
 	if (!listed)
 		problems_from_text(status);
-	if (!status->checks.at)
+	if (!status->has.checks)
 		add_checks(status);
 	if (!listed)
-		ctl_ask_all(c, &status->servers, SERVER_CORE, "stats", NULL, compare_session, status);
+		CALL_ALL(c, &status->servers, SERVER_CORE, stats, NULL, compare_session, status);
 }
 
 /* The refusals of 0.1.0 and 0.2.0 have no code. */

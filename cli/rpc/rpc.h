@@ -22,7 +22,7 @@ void ctl_ask_all(struct ctl *c, const struct server_list *servers, enum server_k
                  json_t *args,
                  void (*each)(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx),
                  void *ctx);
-/* The leader's status; NULL, with a message, if there is none. status_free() it. */
+/* The leader's status, in ctl_arena(); NULL, with a message, if there is none. */
 struct cluster_status *ctl_get_status(struct ctl *c);
 
 /* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",

@@ -100,7 +100,6 @@ static bool start(struct setup *s)
 		ctl_borrow_ca_key(&s->ctl);
 	if (!install_start(s, true) || !install_start(s, false) || !(status = install_wait(s)))
 		return false;
-	status_free(status);
 	return has_ca(s) && (certified || ctl_issue_admin(&s->ctl)) && turn_rebuilds_on(s);
 }
 

@@ -45,8 +45,6 @@ enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work
 		w->s->level = w->status->level;
 		code = work(w);
 	}
-	json_decref(w->certs);
-	status_free(w->status);
 	if (w->s)
 		setup_close(w->s);
 	mem_free(w);
@@ -255,7 +253,7 @@ static bool certify(struct disk_work *w)
 	const struct config *server = &w->disk.server;
 	char *dir = mem_printf("%s/" KEYRING_BELOW, server->directory), why[CONFIG_PATH_MAX + 128];
 	struct keyring *ring = mem_new(sizeof(*ring));
-	bool good = !json_object_get(w->certs, "mode") || cert_mode_of(w->certs) == TLS_OFF ||
+	bool good = !w->certs->has.mode || w->certs->mode == TLS_OFF ||
 	            files_in_use(server->directory) ||
 	            (keyring_load(ring, dir, why, sizeof(why)) == 0 && keyring_has_valid_cert(ring));
 
@@ -294,7 +292,6 @@ bool disk_start(struct disk_work *w)
 		return false;
 	end = clock_boottime() + s->ctl.timeout + UP_WITHIN;
 	while ((status = ctl_get_status(&s->ctl)) && !is_heard(&s->ctl, &d->server, disk_entry(status, d))) {
-		status_free(status);
 		if (clock_boottime() > end) {
 			fail("the cluster does not hear core server %" PRIu32, d->server.id);
 			service_say_log(s->path, d->name);
@@ -302,6 +299,5 @@ bool disk_start(struct disk_work *w)
 		}
 		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
 	}
-	status_free(status);
 	return status != NULL;
 }

@@ -19,7 +19,7 @@ struct disk {
 struct disk_work {
 	struct setup *s;
 	struct cluster_status *status; /* the leader's, at the start */
-	json_t *certs;          /* likewise */
+	const struct certs_reply *certs;          /* likewise */
 	struct disk disk;       /* the one that comes */
 	struct disk old;        /* the one that goes */
 };

@@ -36,7 +36,7 @@ bool disk_has_own_place(const struct setup *s, const char *dir, server_id_t own)
 static bool id_is_taken(const struct disk_work *w, server_id_t id)
 {
 	const struct config *c = &w->s->config;
-	bool taken = status_find(w->status, id) || ctl_entry(json_object_get(w->certs, "certs"), id);
+	bool taken = status_find(w->status, id) || certs_find(w->certs, id);
 
 	for (unsigned i = 0; i < c->servers; i++)
 		taken |= c->here[i].id == id;
@@ -193,7 +193,7 @@ static bool others_reach_it(struct disk_work *w)
 		for (unsigned k = 0; k < s->config.servers; k++)
 			own |= s->config.here[k].id == server->id;
 		if (!own)
-			LIST_ADD(&others, server);
+			LIST_APPEND(ctl_arena(), &others, server);
 	}
 	report_begin(&r, s->path, false);
 	network_plan_add_own(&p, &w->disk.server);
@@ -202,7 +202,6 @@ static bool others_reach_it(struct disk_work *w)
 	good = report_end(&r) != CTL_FAILED;
 	setup_undivert(out);
 	network_plan_fini(&p);
-	mem_free(others.at);
 	return good || fail("nothing is changed: mend that, and repeat this command");
 }
 

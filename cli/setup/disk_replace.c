@@ -4,7 +4,10 @@
  * A server with a slow disk behind an SSD is replaced in its place if one of the two stays. What is on that one
  * is of no use without the other, and is erased. */
 #include "cli/setup/disk.h"
+#include "cli/rpc/machines.h"
 
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/cluster.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -36,7 +39,7 @@ static bool is_only_site_of_project(struct disk_work *w, const char *site)
 	bool only = false;
 	size_t i;
 
-	if (!*status_site(w->status, site)->narrow_project)
+	if (!*status_narrow_project(w->status, site))
 		return false;
 	only = ctl_ask_leader(&w->s->ctl, "project-list", NULL, &list) < 0;
 	json_array_foreach(json_object_get(list, "projects"), i, project) {
@@ -69,31 +72,27 @@ static const struct status_problem *too_few_copies(const struct cluster_status *
 	return NULL;
 }
 
-static bool is_rebuilding(const struct cluster_status *status UNUSED, const struct status_server *server)
+static bool is_rebuilding(const struct cluster_status *status, const struct status_server *server)
 {
-	return server->rebuilding;
+	return numbers_have(&status->rebuilding, server->id);
 }
 
 /* If more files await repair than the status looks at, it names every disk that was ever new. It stays so if
  * the leader does not answer. */
 static void settle_rebuilding(struct disk_work *w)
 {
-	json_t *ids = json_array();
-	json_int_t after = 0;
-	int rc;
+	struct rebuilds_request request = {0};
+	struct number_list ids = {0};
+	struct rebuilds_reply reply;
 
 	do {
-		json_t *args = json_pack("{s:I}", "after", after), *reply = NULL;
-
-		rc = ctl_ask_leader(&w->s->ctl, "rebuilds", args, &reply);
-		json_array_extend(ids, json_object_get(reply, "rebuilding"));
-		after = json_integer_value(json_object_get(reply, "next"));
-		json_decref(reply);
-		json_decref(args);
-	} while (rc == 0 && after != 0);
-	if (rc == 0)
-		status_take_rebuilding(w->status, ids);
-	json_decref(ids);
+		if (TRY_LEADER(&w->s->ctl, rebuilds, &request, &reply, NULL) != 0)
+			return;
+		for (size_t i = 0; i < reply.rebuilding.n; i++)
+			numbers_append(w->status->arena, &ids, reply.rebuilding.at[i]);
+		request.after = reply.next;
+	} while (reply.next);
+	w->status->rebuilding = ids;
 }
 
 static bool share_machine(const struct status_server *a, const struct status_server *b)
@@ -136,12 +135,11 @@ static char *why_still_needed(const struct cluster_status *status, const struct 
 	FOR_EACH_IN(server, &status->servers)
 		if (server == own || (apart && server_has_data(server) && share_machine(server, own) &&
 		                      (is_replaced(all, server->id) || is_unwell(status, server))))
-			LIST_ADD(&stopped, server);
+			LIST_APPEND(ctl_arena(), &stopped, server);
 	if (ctl_may_stop_all(status, &stopped, &why)) {
 		mem_free(why);
 		why = NULL;
 	}
-	mem_free(stopped.at);
 	return why;
 }
 
@@ -163,7 +161,7 @@ static char *find_risk(struct disk_work *w, const struct replacements *all)
 	rebuilding = other_core(w->status, own, apart, is_rebuilding);
 	if (w->status->copies == 1)
 		return mem_printf("files have only one copy");
-	if (status_site(w->status, site)->files_alone > 0)
+	if (status_files_alone(w->status, site) > 0)
 		return mem_printf("files depend on %s alone", site);
 	if (down)
 		return mem_printf("core server %" PRIu32 "%s does not serve either", down->id,
@@ -187,9 +185,8 @@ static bool has_no_last_commits(struct disk_work *w, const struct replacements *
 	FOR_EACH_IN(server, &w->status->servers)
 		FOR_EACH_REPLACEMENT(r, all)
 			if (!r->earlier && r->disk.server.id == server->id)
-				LIST_ADD(&own, server);
+				LIST_APPEND(ctl_arena(), &own, server);
 	n = own.n > 0 ? ctl_logs_only_on(w->status, &own, false) : 0;
-	mem_free(own.at);
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
 	else if (n > 0)
@@ -206,7 +203,7 @@ static bool may_give_up_old(struct disk_work *w, const struct replacements *all)
 	char *risk;
 
 	FOR_EACH_IN(s, &w->status->servers)
-		rebuilding |= s->rebuilding;
+		rebuilding |= is_rebuilding(w->status, s);
 	if (rebuilding)
 		settle_rebuilding(w);
 	risk = find_risk(w, all);
@@ -269,14 +266,11 @@ static enum ctl_exit watch_rebuild(struct disk_work *w, const struct replacement
 		if (clock_boottime() > alone_until + s->ctl.timeout) {
 			fail("the new disk is in use, and the cluster rebuilds what it can, but: %s; "
 			     "see distcloud status", problem->text);
-			status_free(status);
 			return CTL_DEGRADED;
 		}
 		setup_say_progress(s, &progress, "rebuilding: %s", problem->text);
-		status_free(status);
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	status_free(status);
 	return status ? CTL_OK : CTL_FAILED;
 }
 
@@ -506,9 +500,8 @@ bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
 	good = retire_drain(s, &servers, made_up_for) && retire_wait(s, &servers) && setup_lock(s);
 	*hangs = good && !end_old(w);
-	good = good && retire_revoke(s, w->certs, old->server.id) &&
+	good = good && retire_revoke(s, w->certs->decoded_from, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
-	mem_free(servers.at);
 	return good;
 }
 

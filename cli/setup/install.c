@@ -226,7 +226,6 @@ struct cluster_status *install_wait(struct setup *s)
 	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && (missing = first_missing(&s->config, status))) {
-		status_free(status);
 		if (clock_boottime() > end) {
 			fail("the cluster does not hear %s server %" PRIu32, config_kind_name(missing->kind),
 			     missing->id);

@@ -194,7 +194,6 @@ static bool disks_suit_cluster(struct setup *s)
 	                             (slow_disk_has_level(status) && slow_disk_judge_ssd(s, status, NULL, 0)));
 
 	s->level = status ? status->level : s->level;
-	status_free(status);
 	return good;
 }
 
@@ -283,7 +282,6 @@ static enum ctl_exit finish(struct setup *s)
 		install_finish(s);
 	if (code == CTL_OK && !member)
 		remains_say(s);
-	status_free(status);
 	return code;
 }
 
@@ -311,7 +309,6 @@ static bool is_no_clone(struct setup *s)
 	}
 	status = runs ? NULL : ctl_get_status(&s->ctl);
 	good = !status || ownership_check(&s->ctl, status);
-	status_free(status);
 	return good;
 }
 

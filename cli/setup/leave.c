@@ -185,17 +185,15 @@ static bool wait_for_drains(struct setup *s)
 	struct cluster_status *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
-		if (clock_boottime() >= say_at && status->moves_counted) {
+		if (clock_boottime() >= say_at && status->moves.counted) {
 			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
-			          status->files_to_move,
-			          status->files_stuck ? ", and some cannot: see distcloud status"
+			          status->moves.files_left,
+			          status->moves.files_stuck ? ", and some cannot: see distcloud status"
 			                                           : "");
 			say_at = clock_boottime() + SAY_EVERY;
 		}
-		status_free(status);
 		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
 	}
-	status_free(status);
 	return status != NULL;
 }
 
@@ -245,7 +243,6 @@ static bool forget_all(struct setup *s)
 
 	FOR_EACH_HERE(s, here)
 		good = good && (!entry_of(status, here) || forget(s, here->id));
-	status_free(status);
 	return good;
 }
 
@@ -310,7 +307,6 @@ static bool draft_is_own(struct setup *s, bool *heard)
 	*heard = status != NULL;
 	FOR_EACH_HERE(s, here)
 	own &= !entry_of(status, here);
-	status_free(status);
 	return own;
 }
 
@@ -341,7 +337,6 @@ static bool nothing_is_lost(struct setup *s)
 		    !state_is_in_service(status_lookup(status, here->id)->state))
 			good = fail("the cluster would end with this machine, and core server %" PRIu32
 			            " is not up, so it may have data: start it first", here->id);
-	status_free(status);
 	json_decref(certs);
 	return good;
 }
@@ -438,7 +433,6 @@ static enum ctl_exit end_membership(struct setup *s, bool *heard)
 		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
 	else if (status)
 		fail("nothing is changed: %s", why);
-	status_free(status);
 	return code;
 }
 

@@ -12,7 +12,7 @@ struct removal {
 	struct setup s;
 	const char *given;
 	struct cluster_status *status;
-	json_t *certs;
+	const struct certs_reply *certs;
 	struct machine_list machines;
 	const struct machine *machine;
 	const struct server_list *servers;
@@ -29,7 +29,7 @@ static server_id_t id_of(const json_t *o)
 
 static const json_t *cert_list(const struct removal *r)
 {
-	return json_object_get(r->certs, "certs");
+	return json_object_get(r->certs->decoded_from, "certs");
 }
 
 static bool is_here(const struct removal *r, server_id_t id)
@@ -66,9 +66,8 @@ static bool find_machine(struct removal *r)
 
 	if (n > 1)
 		say_candidates(r, &found);
-	r->machine = n == 0 && id ? machine_with(&r->machines, cert_list(r), id) : n == 1 ? found.at[0] : NULL;
+	r->machine = n == 0 && id ? machine_with(&r->machines, r->certs, id) : n == 1 ? found.at[0] : NULL;
 	r->servers = r->machine ? &r->machine->servers : NULL;
-	mem_free(found.at);
 	if (!r->machine && n == 0)
 		fail("the cluster has no machine %s, or it is removed already; see distcloud server "
 		     "list", ctl_shown(r->given));
@@ -84,12 +83,12 @@ static void find_admins(struct removal *r)
 
 	json_array_foreach(cert_list(r), i, cert) {
 		if (!name[0] || !ctl_is(cert, "machine", name) ||
-		    cert_from_json(cert).state == CERT_STATE_REVOKED || is_here(r, id_of(cert)) ||
+		    cert_from_json(ctl_arena(), cert).state == CERT_STATE_REVOKED || is_here(r, id_of(cert)) ||
 		    servers_find(r->servers, id_of(cert)))
 			continue;
 		if (ctl_number(cert, "kind") == SERVER_ADMIN)
 			json_array_append(r->admins, cert);
-		else if (machine_with(&r->machines, cert_list(r), id_of(cert)) != r->machine)
+		else if (machine_with(&r->machines, r->certs, id_of(cert)) != r->machine)
 			r->admins_unsure = true;
 	}
 }
@@ -119,13 +118,11 @@ static bool is_silent(struct removal *r, const char *remedy)
 		return false;
 	FOR_EACH_IN(server, &status->servers)
 		if (servers_find(r->servers, server->id))
-			LIST_ADD(&now, server);
+			LIST_APPEND(ctl_arena(), &now, server);
 	ctl_ask_all(&r->s.ctl, &now, 0, "stats", NULL, note_answer, &answers);
 	if (answers)
 		fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
 		     machine_label(r->machine), server_kind_text(answers), answers->id, remedy);
-	mem_free(now.at);
-	status_free(status);
 	return !answers;
 }
 
@@ -165,7 +162,7 @@ static bool can_leave(const struct removal *r)
 	json_array_foreach(cert_list(r), i, cert) {
 		if (!ctl_is(cert, "machine", name) || ctl_number(cert, "kind") != SERVER_ADMIN)
 			continue;
-		if (cert_from_json(cert).state != CERT_STATE_REVOKED)
+		if (cert_from_json(ctl_arena(), cert).state != CERT_STATE_REVOKED)
 			return true;
 		revoked = true;
 	}
@@ -231,7 +228,7 @@ static void say_unsure(const struct removal *r)
 static bool revoke_admins(struct removal *r)
 {
 	for (size_t i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
-		if (!retire_revoke(&r->s, r->certs, id_of(json_array_get(r->admins, i))))
+		if (!retire_revoke(&r->s, r->certs->decoded_from, id_of(json_array_get(r->admins, i))))
 			return false;
 	return true;
 }
@@ -241,7 +238,8 @@ static bool drop(struct removal *r, enum server_kind kind)
 	FOR_EACH_IN(server, r->servers) {
 		if (server->kind != kind)
 			continue;
-		if (!retire_revoke(&r->s, r->certs, server->id) || !retire_forget(&r->s, server->id))
+		if (!retire_revoke(&r->s, r->certs->decoded_from, server->id) ||
+		    !retire_forget(&r->s, server->id))
 			return false;
 		setup_say(&r->s, "%s server %" PRIu32 " is removed", server_kind_name(kind), server->id);
 	}
@@ -285,7 +283,7 @@ static enum ctl_exit remove_machine(struct removal *r)
 
 	if (!(r->status = ctl_get_status(&r->s.ctl)) || !(r->certs = ctl_get_certs(&r->s.ctl)))
 		return CTL_FAILED;
-	r->machines = machines_of(r->status, cert_list(r));
+	r->machines = machines_of(r->status, r->certs);
 	if (!find_machine(r) || !may_go(r) || !is_not_needed(r))
 		return CTL_FAILED;
 	find_admins(r);
@@ -310,9 +308,6 @@ static enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 	r->admins = json_array();
 	code = remove_machine(r);
 	json_decref(r->admins);
-	machines_free(&r->machines);
-	json_decref(r->certs);
-	status_free(r->status);
 	mem_free(r);
 	return code;
 }

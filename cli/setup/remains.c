@@ -33,11 +33,11 @@ static void say_command(const struct setup *s, const struct machine_list *machin
 		setup_say(s, "  distcloud machine remove %s%s", yes, name);
 	else
 		setup_say(s, "  distcloud machine remove %s%" PRIu32, yes, machine->servers.at[0]->id);
-	mem_free(namesakes.at);
 }
 
 /* Its machine runs. If a vote is to move, one of the same site takes it. */
-static void say_silent_hint(const struct setup *s, const struct vote_list *votes, const struct status_vote *old)
+static void say_silent_hint(const struct setup *s, const struct status_vote_list *votes,
+                            const struct status_vote *old)
 {
 	const struct status_vote *heir = NULL;
 
@@ -84,13 +84,10 @@ static void say_machine(const struct setup *s, const struct cluster_status *stat
 
 void remains_say(struct setup *s)
 {
-	json_t *certs = ctl_get_certs(&s->ctl);
+	const struct certs_reply *certs = ctl_get_certs(&s->ctl);
 	struct cluster_status *status = certs ? ctl_get_status(&s->ctl) : NULL;
-	struct machine_list machines = machines_of(status, json_object_get(certs, "certs"));
+	struct machine_list machines = machines_of(status, certs);
 
 	FOR_EACH_IN(machine, &machines)
 		say_machine(s, status, &machines, machine);
-	machines_free(&machines);
-	status_free(status);
-	json_decref(certs);
 }

@@ -29,12 +29,11 @@ bool retire_drain(struct setup *s, const struct server_list *servers, bool made_
 		if (!made_up_for && *ctl_text(reply, "costs"))
 			setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
 		if (json_is_true(json_object_get(reply, "changed")) && !json_object_get(reply, "given_up"))
-			LIST_ADD(&begun, server);
+			LIST_APPEND(ctl_arena(), &begun, server);
 		json_decref(reply);
 	}
 	for (size_t k = 0; !good && k < begun.n; k++)
 		json_decref(order_drain(s, begun.at[k], false, false));
-	mem_free(begun.at);
 	return good;
 }
 
@@ -66,20 +65,18 @@ bool retire_wait(struct setup *s, const struct server_list *servers)
 
 	while ((status = ctl_get_status(&s->ctl)) && first_with_data(status, servers)) {
 		const struct status_problem *stall = setup_stall(status);
-		const uint64_t left = status->files_to_move;
+		const uint64_t left = status->moves.files_left;
 
 		if (stall)
 			setup_say_progress(s, &progress, "%s; see distcloud status", stall->text);
-		else if (!status->moves_counted)
+		else if (!status->moves.counted)
 			setup_say_progress(s, &progress, "counting the files that have to move");
 		else
 			setup_say_progress(s, &progress, "%" PRIu64 " %s to move%s", left,
 			                   left == 1 ? "file still has" : "files still have",
-			                   status->files_stuck ? ", and some cannot" : "");
-		status_free(status);
+			                   status->moves.files_stuck ? ", and some cannot" : "");
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	status_free(status);
 	return status != NULL;
 }
 
@@ -88,7 +85,7 @@ bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id)
 	const json_t *cert = ctl_entry(json_object_get(certs, "certs"), id);
 	json_t *reply;
 
-	if (!cert || cert_from_json(cert).state == CERT_STATE_REVOKED)
+	if (!cert || cert_from_json(ctl_arena(), cert).state == CERT_STATE_REVOKED)
 		return true;
 	reply = ctl_cert_order(&s->ctl, "cert-revoke", json_pack("{s:I}", "id", (json_int_t)id));
 	json_decref(reply);

@@ -101,10 +101,10 @@ bool votes_enter(struct setup *s); /* makes this machine's hint server a member,
 /* Puts the votes where plan_votes() says, and removes the hint servers for which goes() is true. */
 enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const struct status_vote *vote));
 /* Says what that would do with the status' votes. */
-void votes_say_plan(const struct setup *s, const struct vote_list *votes,
+void votes_say_plan(const struct setup *s, const struct status_vote_list *votes,
                     bool (*goes)(const struct setup *s, const struct status_vote *vote));
 /* The same, with a remedy, and only if three votes or more would become one. */
-void votes_warn_of_one(const struct setup *s, const struct vote_list *votes,
+void votes_warn_of_one(const struct setup *s, const struct status_vote_list *votes,
                        bool (*goes)(const struct setup *s, const struct status_vote *vote));
 
 /* --- retire.c: `servers` are entries of the status, of which only core servers count --- */

@@ -10,7 +10,7 @@
 #define HEARD_WITHIN (10 * NSEC_SEC)
 
 /* Of each hint server: its id, whether it votes, and its goal. mem_free() it. */
-static char *members(const struct vote_list *votes, bool *settled)
+static char *members(const struct status_vote_list *votes, bool *settled)
 {
 	char *list = mem_printf("%s", "");
 
@@ -20,7 +20,7 @@ static char *members(const struct vote_list *votes, bool *settled)
 
 		*settled &= v->has.goal && v->goal == (v->vote ? HINT_GOAL_VOTE : HINT_GOAL_NO_VOTE);
 		list = mem_printf("%s%" PRIu32 " %d %s,", before, v->id, v->vote,
-		                  v->has.goal ? vote_goal_name(v->goal) : "");
+		                  v->has.goal ? hint_goal_name(v->goal) : "");
 		mem_free(before);
 	}
 	return list;
@@ -42,7 +42,6 @@ static struct cluster_status *next_try(struct setup *s, char **tried)
 		*tried = now;
 		if (settled && changed)
 			return status;
-		status_free(status);
 		if (!settled && clock_boottime() > end) {
 			fail("another change of the votes does not finish; see distcloud status");
 			return NULL;
@@ -73,7 +72,7 @@ bool votes_enter(struct setup *s)
 		wish.id = s->config.here[i].kind == SERVER_HINT ? s->config.here[i].id : wish.id;
 	for (unsigned i = 0; i < s->config.hints; i++)
 		wish.addr = s->config.hint[i].id == wish.id ? s->config.hint[i].addr : wish.addr;
-	for (entered = !wish.id; !entered && (status = next_try(s, &tried)); status_free(status))
+	for (entered = !wish.id; !entered && (status = next_try(s, &tried));)
 		entered = status_find_vote(status, wish.id) || change(s, &wish, 1) == CTL_OK;
 	mem_free(tried);
 	return entered;
@@ -104,7 +103,7 @@ static void say(const struct setup *s, const struct seat *seat, unsigned n, bool
 }
 
 /* Returns how many seats there are. */
-static unsigned plan_seats(const struct setup *s, const struct vote_list *votes,
+static unsigned plan_seats(const struct setup *s, const struct status_vote_list *votes,
                            bool (*goes)(const struct setup *s, const struct status_vote *vote),
                            struct seat seat[CONFIG_HINTS_MAX])
 {
@@ -120,7 +119,7 @@ static unsigned plan_seats(const struct setup *s, const struct vote_list *votes,
 	return n;
 }
 
-void votes_say_plan(const struct setup *s, const struct vote_list *votes,
+void votes_say_plan(const struct setup *s, const struct status_vote_list *votes,
                     bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct seat seat[CONFIG_HINTS_MAX];
@@ -128,7 +127,7 @@ void votes_say_plan(const struct setup *s, const struct vote_list *votes,
 	say(s, seat, plan_seats(s, votes, goes, seat), true);
 }
 
-void votes_warn_of_one(const struct setup *s, const struct vote_list *votes,
+void votes_warn_of_one(const struct setup *s, const struct status_vote_list *votes,
                        bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct seat seat[CONFIG_HINTS_MAX];
@@ -146,7 +145,7 @@ void votes_warn_of_one(const struct setup *s, const struct vote_list *votes,
 	setup_say(s, "  for three, join a machine with data or a witness, now or later: distcloud invite");
 }
 
-static enum ctl_exit place(struct setup *s, const struct vote_list *votes,
+static enum ctl_exit place(struct setup *s, const struct status_vote_list *votes,
                            bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct vote_wish_text wish[CONFIG_HINTS_MAX];
@@ -178,7 +177,7 @@ static unsigned count_chosen(const struct seat *seat, unsigned n)
 }
 
 /* True if there would be more votes if the leader heard all hint servers. */
-static bool misses_a_voter(const struct setup *s, const struct vote_list *votes,
+static bool misses_a_voter(const struct setup *s, const struct status_vote_list *votes,
                            bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
 	struct seat seat[CONFIG_HINTS_MAX];
@@ -198,7 +197,7 @@ enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, c
 	struct cluster_status *status;
 	char *tried = NULL;
 
-	for (; code == CTL_FAILED && (status = next_try(s, &tried)); status_free(status)) {
+	while (code == CTL_FAILED && (status = next_try(s, &tried))) {
 		if (clock_boottime() > end || !misses_a_voter(s, &status->votes, goes)) {
 			code = place(s, &status->votes, goes);
 			continue;

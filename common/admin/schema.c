@@ -286,6 +286,17 @@ static json_t *hex_json(const struct span *bytes)
 	return json_string(text);
 }
 
+/* An item that was no object passes through, unless it was given members since. */
+static json_t *item_json(const struct schema *s, const void *item, bool with_internal)
+{
+	json_t *source = AT(json_t *, item, s->source_at), *o = schema_encode(s, item, with_internal);
+
+	if (!source || json_is_object(source) || !json_is_object(o) || json_object_size(o) > 0)
+		return o;
+	json_decref(o);
+	return json_incref(source);
+}
+
 static json_t *items_json(const struct schema_field *f, const struct any_list *list, bool with_internal)
 {
 	json_t *all = f->type == FIELD_MAP ? json_object() : json_array();
@@ -298,7 +309,7 @@ static json_t *items_json(const struct schema_field *f, const struct any_list *l
 		else if (f->type == FIELD_TEXTS)
 			item = admin_text(list->at[i]);
 		else
-			item = schema_encode(f->schema(), list->at[i], with_internal);
+			item = item_json(f->schema(), list->at[i], with_internal);
 		(void)(key ? json_object_set_new(all, json_string_value(key), item)
 		           : json_array_append_new(all, item));
 		json_decref(key);

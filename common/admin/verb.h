@@ -36,5 +36,6 @@ SCHEMA(change_reply, CHANGE_REPLY_FIELDS);
 #define ADMIN_REFUSAL_FIELDS(X) \
 	X(TEXT, error) /* for people */ \
 	X(TEXT, code, DEFAULTED) /* the status' name, such as "NOT_FOUND", or ADMIN_UNKNOWN_VERB */ \
+	X(FLAG, again, OPTIONAL) /* of "upgrade-finish": the cause may pass in a moment */ \
 	X(FLAG, silent, OPTIONAL) /* of "forget": only the server's session is left */
 SCHEMA(admin_refusal, ADMIN_REFUSAL_FIELDS);

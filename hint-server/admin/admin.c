@@ -26,19 +26,6 @@ static const char too_little_left[] = "too little would be left: the last core s
 static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
                                    "such as /dir/file, or lies in one of its mounts";
 
-static json_t *run_status(void *ctx, const json_t *args, enum status *status)
-{
-	struct hint *h = ctx;
-
-	/* it would take sessions for ended or silent */
-	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
-		return admin_refuse(status, STATUS_NOT_LEADER,
-		                    "this hint server has only just become the leader");
-	if (admin_asker(args))
-		return project_status_json(h, admin_asker(args), status);
-	return hint_status_json(h);
-}
-
 bool asker_owns(struct hint *h, const json_t *args, server_id_t id)
 {
 	struct catalog_cert cert;
@@ -136,18 +123,15 @@ static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-/* {"identity", "addr"}: another hint server met a process with this server's id and another directory. */
-static json_t *run_rival(void *ctx, const json_t *args, enum status *status)
+static bool run_rival(struct admin_call *call, const struct rival_request *in, struct no_fields *out UNUSED)
 {
-	struct hint *h = ctx;
-	const char *addr = json_string_value(json_object_get(args, "addr"));
-	uint64_t identity = (uint64_t)json_integer_value(json_object_get(args, "identity"));
+	struct hint *h = call->ctx;
 
-	if (!addr || !identity || identity == h->config.identity)
-		return admin_refuse(status, STATUS_INVALID, "no other directory");
-	duplicates_add(h, h->config.server, identity,
-	               (struct span){(const uint8_t *)addr, (uint32_t)strlen(addr)});
-	return json_object();
+	if (!in->has.addr || !in->identity || in->identity == h->config.identity)
+		return admin_reject(call, STATUS_INVALID, "no other directory");
+	duplicates_add(h, h->config.server, in->identity,
+	               (struct span){(const uint8_t *)in->addr, (uint32_t)strlen(in->addr)});
+	return true;
 }
 
 static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
@@ -268,36 +252,31 @@ static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-/* {"start": bool} -> {"changed": false if it is so already} */
-static json_t *run_rebalance(void *ctx, const json_t *args, enum status *status)
+static bool run_rebalance(struct admin_call *call, const struct rebalance_request *in, struct change_reply *out)
 {
-	enum status s = hint_rebalance(ctx, json_is_true(json_object_get(args, "start")));
-	json_t *o;
+	const enum status s = hint_rebalance(call->ctx, in->start);
 
-	if (s != STATUS_OK && s != STATUS_EXISTS)
-		return admin_refuse(status, s, "this hint server does not lead");
-	o = json_object();
-	admin_put_bool(o, "changed", s == STATUS_OK);
-	return o;
+	out->changed = s == STATUS_OK;
+	return s == STATUS_OK || s == STATUS_EXISTS || admin_reject(call, s, "this hint server does not lead");
 }
 
 static const struct admin_handler verbs[] = {
-	UNTYPED_HANDLER("status", run_status, 0),
+	ADMIN_HANDLER(status, status_answer),
 	UNTYPED_HANDLER("file-show", run_file_show, 0),
 	UNTYPED_HANDLER("stepdown", run_stepdown, 0),
 	UNTYPED_HANDLER("drain", run_drain, 0),
 	UNTYPED_HANDLER("site-add", run_site_add, 0),
 	UNTYPED_HANDLER("formatted", hint_formatted_json, 0),
 	UNTYPED_HANDLER("forget", run_forget, 0),
-	UNTYPED_HANDLER("rebalance", run_rebalance, 0),
-	UNTYPED_HANDLER("rebuilds", rebuilds_run, 0),
+	ADMIN_HANDLER(rebalance, run_rebalance),
+	ADMIN_HANDLER(rebuilds, rebuilds_run),
 	UNTYPED_HANDLER("rebuild-pause", auto_rebuild_run_pause, LEVEL_REBUILD),
 	UNTYPED_HANDLER("policy", policy_run, LEVEL_QUORUMS),
 	UNTYPED_HANDLER("policy-compression", policy_run_compression, LEVEL_COMPRESSION),
 	UNTYPED_HANDLER("policy-times", policy_run_times, LEVEL_POLICY_TIMES),
 	UNTYPED_HANDLER("why", run_why, 0),
 	UNTYPED_HANDLER("image-list", images_run, 0),
-	UNTYPED_HANDLER("rival", run_rival, 0),
+	ADMIN_HANDLER(rival, run_rival),
 	UNTYPED_HANDLER("certs", certs_run_list, LEVEL_TLS),
 	UNTYPED_HANDLER("cert-mode", certs_run_mode, LEVEL_TLS),
 	UNTYPED_HANDLER("cert-issue", certs_run_issue, LEVEL_TLS),
@@ -318,7 +297,7 @@ static const struct admin_handler verbs[] = {
 	UNTYPED_HANDLER("drill-reports", drill_run_reports, LEVEL_DRILLS),
 	UNTYPED_HANDLER("notify", notify_run, LEVEL_NOTIFY),
 	UNTYPED_HANDLER("restored", restored_run, 0),
-	UNTYPED_HANDLER("upgrade-finish", level_run_finish, 0),
+	ADMIN_HANDLER(upgrade_finish, level_run_finish),
 	UNTYPED_HANDLER("vote", vote_run, LEVEL_VOTES),
 };
 

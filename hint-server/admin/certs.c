@@ -88,22 +88,21 @@ static struct status_cert *cert_of(struct hint *h, struct cluster_status *status
 		if (r.details->keys.failure[0])
 			STATUS_SET_TEXT(status, &row, failure, r.details->keys.failure);
 	}
-	return mem_dup(&row, sizeof(row));
+	return arena_dup(status->arena, &row, sizeof(row));
 }
 
 void certs_warn(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_tls tls = {.mode = TLS_OFF};
-	struct cert_list certs = {0};
+	struct status_cert_list certs = {0};
 
 	if (hint_certs(h))
 		catalog_tls(h->catalog, &tls);
 	if (tls.mode == TLS_OFF)
 		return;
 	FOR_EACH_IN(server, &status->servers)
-		LIST_ADD(&certs, cert_of(h, status, server->id));
+		LIST_APPEND(status->arena, &certs, cert_of(h, status, server->id));
 	problems_of_certs(status, &certs);
-	certs_free(&certs);
 }
 
 /* {"mode": enum tls_mode, one step from the present one; "ca": to leave TLS_OFF} -> {} */

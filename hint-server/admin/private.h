@@ -1,6 +1,8 @@
 /* The inside of admin/. */
 #pragma once
 
+#include "common/admin/verbs/cluster.h"
+#include "common/server/admin.h"
 #include "hint-server/health/health.h"
 
 /* --- admin.c --- */
@@ -92,7 +94,7 @@ bool project_called(struct hint *h, const char *name, struct catalog_project *ou
 json_t *project_run(void *ctx, const json_t *args, enum status *status);
 json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
 json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
-json_t *project_status_json(struct hint *h, project_t number, enum status *status); /* for its members */
+bool project_status(struct admin_call *call, struct cluster_status *out); /* for its members */
 void projects_warn(struct hint *h, struct cluster_status *status);
 /* As drain_does_not_fit(), if a project would have no core server left. */
 char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
@@ -123,15 +125,14 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 /* --- rebuilds.c --- */
 /* Adds "rebuilding": the ids of the core servers whose new disks may not have all their data yet. */
 void rebuilds_add(struct hint *h, struct cluster_status *status);
-/* The verb "rebuilds", which tells for certain, by some files at a time: {"after": 0, or the last "next"} ->
- * {"rebuilding", "next": 0 at the end} */
-json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status);
+rebuilds_handler rebuilds_run;
 
 /* --- restored.c --- */
 /* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
 json_t *restored_run(void *ctx, const json_t *args, enum status *status);
 
 /* --- status.c --- */
+status_handler status_answer;
 /* Lists it with what a project's member may know of it. */
 struct status_server *hint_add_server(const struct hint *h, struct cluster_status *status,
                                       const struct catalog_server *s);
@@ -153,6 +154,6 @@ json_t *vote_run(void *ctx, const json_t *args, enum status *status);
 
 /* --- upgrade.c --- */
 /* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
-json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);
+upgrade_finish_handler level_run_finish;
 /* Adds "level", and a warning for each server that is refused as too old. */
 void level_add_status(const struct hint *h, struct cluster_status *status);

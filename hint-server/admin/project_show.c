@@ -64,7 +64,7 @@ static void add_servers(struct hint *h, struct cluster_status *status, project_t
 	struct catalog_server s = {0};
 	struct catalog_cert cert;
 
-	LIST_BEGIN(&status->servers);
+	status->has.servers = true;
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const bool member = sess_project(h, s.session) == number ||
 		                    (catalog_cert(h->catalog, s.id, &cert) && cert.project == number);
@@ -77,12 +77,12 @@ static void add_servers(struct hint *h, struct cluster_status *status, project_t
 
 static json_t *members_json(struct hint *h, project_t number)
 {
-	struct cluster_status *members = status_new();
+	LOCAL_ARENA(a);
+	struct cluster_status *members = status_new(&a);
 	json_t *list;
 
 	add_servers(h, members, number, false);
 	list = servers_to_json(&members->servers);
-	status_free(members);
 	return list;
 }
 
@@ -199,17 +199,17 @@ static void judge_project(struct hint *h, project_t number, struct cluster_statu
 		PROBLEM_ADD(root, PROJECT_FILES_STALE, .n = lagging);
 }
 
-json_t *project_status_json(struct hint *h, project_t number, enum status *status)
+bool project_status(struct admin_call *call, struct cluster_status *out)
 {
+	struct hint *h = call->ctx;
+	const project_t number = call->asker;
+	struct cluster_status *root = status_new(call->arena);
 	struct catalog_project p;
-	struct cluster_status *root;
-	json_t *o;
 
 	if (!h->leader->elected)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (!catalog_project(h->catalog, number, &p))
-		return admin_refuse(status, STATUS_NOT_FOUND, "this machine's project was removed");
-	root = status_new();
+		return admin_reject(call, STATUS_NOT_FOUND, "this machine's project was removed");
 	(void)json_object_set_new(root->other, "project", full_json(h, &p));
 	add_servers(h, root, number, true);
 	problems_begin(root);
@@ -221,8 +221,7 @@ json_t *project_status_json(struct hint *h, project_t number, enum status *statu
 	warn(h, &p, root, true);
 	warn(h, &p, root, false);
 	if (root->problems.n > 0)
-		STATUS_SET(root, health, "degraded");
-	o = status_to_json(root);
-	status_free(root);
-	return o;
+		FIELD_SET(root, health, "degraded");
+	*out = *root;
+	return true;
 }

@@ -22,7 +22,7 @@ static bool lacks(struct hint *h, const struct catalog_inode *i, const struct st
 
 /* Appends to `ids` the new disks that lack one of the next files to repair after *ino. That becomes the last
  * one looked at, or 0 if no other matters. `or_rest`: the others count too, if files are left. */
-static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *ids)
+static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, struct arena *a, struct number_list *ids)
 {
 	struct catalog_server *fresh = NULL, s = {0};
 	struct catalog_inode i;
@@ -46,7 +46,7 @@ static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *id
 		for (unsigned k = n; k-- > 0;) {
 			if (!lacks(h, &i, &stale, &fresh[k]))
 				continue;
-			(void)json_array_append_new(ids, json_integer(fresh[k].id));
+			numbers_append(a, ids, fresh[k].id);
 			fresh[k] = fresh[--n];
 		}
 		stale_fini(&stale);
@@ -54,28 +54,25 @@ static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *id
 	if (!more || n == 0)
 		*ino = 0;
 	while (or_rest && *ino && n > 0)
-		(void)json_array_append_new(ids, json_integer(fresh[--n].id));
+		numbers_append(a, ids, fresh[--n].id);
 	mem_free(fresh);
 }
 
 void rebuilds_add(struct hint *h, struct cluster_status *status)
 {
-	json_t *ids = json_array();
 	uint64_t ino = 0;
 
-	find_lacking(h, &ino, true, ids);
-	(void)json_object_set_new(status->other, "rebuilding", ids);
+	status->has.rebuilding = true;
+	find_lacking(h, &ino, true, status->arena, &status->rebuilding);
 }
 
-json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status)
+bool rebuilds_run(struct admin_call *call, const struct rebuilds_request *in, struct rebuilds_reply *out)
 {
-	struct hint *h = ctx;
-	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "after"));
-	json_t *ids;
+	struct hint *h = call->ctx;
 
 	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	ids = json_array();
-	find_lacking(h, &ino, false, ids);
-	return json_pack("{s:o, s:I}", "rebuilding", ids, "next", (json_int_t)ino);
+		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
+	out->next = in->after;
+	find_lacking(h, &out->next, false, call->arena, &out->rebuilding);
+	return true;
 }

@@ -1,5 +1,4 @@
 /* What `distcloud status` prints; health.c finds the problems. Complete only on the leader. */
-#include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/health/loss.h"
@@ -81,8 +80,8 @@ static void add_copy(const struct hint *h, const struct hint_voter *v, struct st
 
 	if (!h->leader->elected || !snapshots_progress(h->snapshots, v->id, &done, &total))
 		return;
-	STATUS_SET(vote, copy_done, done);
-	STATUS_SET(vote, copy_total, total);
+	FIELD_SET(vote, copy_done, done);
+	FIELD_SET(vote, copy_total, total);
 }
 
 static void add_votes(const struct hint *h, struct cluster_status *status)
@@ -90,28 +89,24 @@ static void add_votes(const struct hint *h, struct cluster_status *status)
 	unsigned votes = 0, alive = 0, needed;
 	char detail[DETAIL_BYTES];
 
-	LIST_BEGIN(&status->votes);
+	status->has.votes = true;
 	FOR_EACH_VOTER(h, v) {
-		struct status_vote *o = status_add_vote(status);
-		bool here = hint_is_there(h, v);
+		const bool here = hint_is_there(h, v);
+		struct status_vote *o =
+			LIST_NEW(status->arena, &status->votes, .id = v->id, .vote = v->vote, .goal = v->goal,
+			         .addr = status_keep(status, v->addr),
+			         .site = status_keep(status, hint_site_name(h, hint_voter_site(h, v))),
+			         .heard = here, .full = reserve_full(h, v), .is_new = hint_is_new(h, v),
+			         .lags = hint_log_stuck(h, v) > 0);
 
-		STATUS_SET(o, id, v->id);
-		STATUS_SET_TEXT(status, o, addr, v->addr);
-		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
-		STATUS_SET(o, vote, v->vote);
-		STATUS_SET(o, goal, v->goal);
-		STATUS_SET(o, heard, here);
-		STATUS_SET(o, full, reserve_full(h, v));
-		STATUS_SET(o, is_new, hint_is_new(h, v));
-		STATUS_SET(o, lags, hint_log_stuck(h, v) > 0);
 		if (h->leader->elected)
-			STATUS_SET(o, log, v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
+			FIELD_SET(o, log, v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
 		add_copy(h, v, o);
 		votes += v->vote;
 		alive += v->vote && here && !hint_is_new(h, v) && !hint_log_stuck(h, v);
 	}
 	needed = votes / 2 + 1;
-	STATUS_SET(status, margin, alive > needed ? alive - needed : 0);
+	FIELD_SET(status, margin, alive > needed ? alive - needed : 0);
 	snprintf(detail, sizeof(detail), "%u", votes - 1);
 	if (votes % 2 == 0)
 		PROBLEM_ADD(status, VOTES_EVEN, .n = votes, .detail = detail);
@@ -137,11 +132,11 @@ struct status_server *hint_add_server(const struct hint *h, struct cluster_statu
 {
 	struct status_server *o = status_add_server(status);
 
-	STATUS_SET(o, id, s->id);
-	STATUS_SET(o, kind, s->kind == SERVER_CORE ? SERVER_CORE : SERVER_ACCESS);
+	FIELD_SET(o, id, s->id);
+	FIELD_SET(o, kind, s->kind == SERVER_CORE ? SERVER_CORE : SERVER_ACCESS);
 	STATUS_SET_TEXT(status, o, site, hint_site_name(h, s->site));
 	STATUS_SET_TEXT(status, o, addr, s->addr);
-	STATUS_SET(o, state, hint_server_state(h, s));
+	FIELD_SET(o, state, hint_server_state(h, s));
 	return o;
 }
 
@@ -154,11 +149,11 @@ static void add_server(const struct hint *h, struct cluster_status *status, cons
 		sess = NULL; /* a size would say that it runs: see server_runs() */
 	STATUS_SET_TEXT(status, o, machine, s->machine);
 	put_host(h, status, o, s->addr);
-	STATUS_SET(o, session, s->session);
-	STATUS_SET(o, total, sess ? sess->stats.total : 0);
-	STATUS_SET(o, free, sess ? sess->stats.free : 0);
-	STATUS_SET(o, stale_blocks, sess ? sess->stats.stale_blocks : 0);
-	STATUS_SET(o, dirty_bytes, sess ? sess->stats.dirty_bytes : 0);
+	FIELD_SET(o, session, s->session);
+	FIELD_SET(o, total, sess ? sess->stats.total : 0);
+	FIELD_SET(o, free, sess ? sess->stats.free : 0);
+	FIELD_SET(o, stale_blocks, sess ? sess->stats.stale_blocks : 0);
+	FIELD_SET(o, dirty_bytes, sess ? sess->stats.dirty_bytes : 0);
 }
 
 /* Hint servers have no session: this shows when the leader last heard them. */
@@ -167,35 +162,30 @@ static void add_hints(struct hint *h, struct cluster_status *status)
 	FOR_EACH_VOTER(h, v) {
 		struct status_server *o = status_add_server(status);
 
-		STATUS_SET(o, id, v->id);
-		STATUS_SET(o, kind, SERVER_HINT);
+		FIELD_SET(o, id, v->id);
+		FIELD_SET(o, kind, SERVER_HINT);
 		STATUS_SET_TEXT(status, o, site, hint_site_name(h, hint_voter_site(h, v)));
 		STATUS_SET_TEXT(status, o, addr, v->addr);
 		put_host(h, status, o, v->addr);
-		STATUS_SET(o, state, hint_is_there(h, v) ? SERVER_UP : SERVER_SILENT);
+		FIELD_SET(o, state, hint_is_there(h, v) ? SERVER_UP : SERVER_SILENT);
 	}
 }
 
 static void add_sites(struct hint *h, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *list = json_array();
 
-	for (unsigned i = 0; i < map->sites; i++) {
-		json_t *o = json_object();
-
-		admin_put(o, "id", map->site[i].id);
-		admin_put_text(o, "name", map->site[i].name);
-		(void)json_array_append_new(list, o);
-	}
-	(void)json_object_set_new(status->other, "sites", list);
+	status->has.all_sites = true;
+	for (unsigned i = 0; i < map->sites; i++)
+		LIST_NEW(status->arena, &status->all_sites, .id = map->site[i].id,
+		         .name = status_keep(status, map->site[i].name));
 }
 
 static void add_servers(struct hint *h, struct cluster_status *status)
 {
 	struct catalog_server s = {0};
 
-	LIST_BEGIN(&status->servers);
+	status->has.servers = true;
 	while (catalog_server_next(h->catalog, s.id, &s))
 		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
 			add_server(h, status, &s);
@@ -224,8 +214,8 @@ static void add_catalog(const struct hint *h, struct cluster_status *status)
 	char size[DETAIL_BYTES];
 
 	kv_space(h->kv, &used, &total);
-	STATUS_SET(status, catalog_used, used);
-	STATUS_SET(status, catalog_bytes, total);
+	FIELD_SET(status, catalog_used, used);
+	FIELD_SET(status, catalog_bytes, total);
 	snprintf(size, sizeof(size), "%" PRIu64 " MiB", total >> 20);
 	if (catalog_nearly_full(used, total))
 		PROBLEM_ADD(status, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
@@ -237,8 +227,8 @@ static void add_space(struct hint *h, struct cluster_status *status)
 
 	if (!h->leader->ready || !space_told(h, 0, &usable))
 		return;
-	STATUS_SET(status, space_bytes, usable.total);
-	STATUS_SET(status, space_free, usable.free);
+	FIELD_SET(status, space_bytes, usable.total);
+	FIELD_SET(status, space_free, usable.free);
 }
 
 /* --- files --- */
@@ -255,36 +245,25 @@ static bool is_alone(const struct catalog_inode *i)
 
 /* Names a file that needs attention, up to a limit. If it is in a large directory only the inode is shown:
  * searching for its name each time would take too much of the leader's time. */
-static void name_file(struct hint *h, json_t *list, const struct catalog_inode *i, bool lost,
+static void name_file(struct hint *h, struct cluster_status *status, const struct catalog_inode *i, bool lost,
                       unsigned *entries)
 {
 	char path[PATH_SHOWN_BYTES];
-	json_t *o, *name;
+	bool named;
 
-	if (json_array_size(list) >= FILES_NAMED_MAX)
+	if (status->attention.n >= FILES_NAMED_MAX)
 		return;
-	for (size_t k = 0; k < json_array_size(list); k++)
-		if (json_integer_value(json_object_get(json_array_get(list, k), "ino")) ==
-		    (json_int_t)i->fields.ino)
+	FOR_EACH_IN(file, &status->attention)
+		if (file->ino == i->fields.ino)
 			return;
-	o = json_object();
-	name = catalog_deleted_path(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
-	                                                                                   : admin_path(path);
-	(void)json_object_set_new(o, "path", name ? name : json_null());
-	admin_put(o, "ino", i->fields.ino);
-	admin_put(o, "epoch", i->fields.epoch);
-	admin_put_bool(o, "stale", i->fields.state & INODE_STALE);
-	admin_put_bool(o, "unclean", i->unclean);
-	admin_put_bool(o, "lost", lost);
-	admin_put_bool(o, "alone", is_alone(i));
-	if (i->deleted)
-		admin_put_bool(o, "deleted", true);
-	(void)json_array_append_new(list, o);
+	named = catalog_deleted_path(h->catalog, i->fields.ino, path, sizeof(path), entries) == 0;
+	LIST_NEW(status->arena, &status->attention, .path = named ? arena_text(status->arena, path) : NULL,
+	         .ino = i->fields.ino, .epoch = i->fields.epoch, .stale = i->fields.state & INODE_STALE,
+	         .unclean = i->unclean, .lost = lost, .alone = is_alone(i), .deleted = i->deleted);
 }
 
 static void add_files(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
-	json_t *o = json_object(), *named = json_array();
 	struct catalog_stats st;
 	struct catalog_inode i;
 	struct catalog_session s = {0};
@@ -302,10 +281,10 @@ static void add_files(struct hint *h, struct cluster_status *status, unsigned fi
 		unclean += i.unclean;
 		lost += is_lost;
 		if (files_max == FILES_COUNTED_MAX && (i.unclean || (i.fields.state & INODE_STALE) || is_lost))
-			name_file(h, named, &i, is_lost, &entries);
+			name_file(h, status, &i, is_lost, &entries);
 	}
 	if (files_max < FILES_COUNTED_MAX && n > files_max)
-		STATUS_SET(status, partial, true);
+		FIELD_SET(status, partial, true);
 	n = 0;
 	while (catalog_session_next(h->catalog, s.id, &s)) {
 		const struct sess *holder = sess_find(h, s.id);
@@ -316,64 +295,58 @@ static void add_files(struct hint *h, struct cluster_status *status, unsigned fi
 				continue;
 			held++;
 			if (names && is_alone(&i)) /* its holder could not report it as stale */
-				name_file(h, named, &i, false, &entries);
+				name_file(h, status, &i, false, &entries);
 		}
 	}
-	STATUS_SET(status, files, st.files);
-	STATUS_SET(status, inodes, st.inodes);
-	STATUS_SET(status, files_stale, stale);
-	STATUS_SET(status, files_unclean, unclean);
-	STATUS_SET(status, files_lost, lost);
-	admin_put(o, "orphans", st.orphans);
-	admin_put(o, "held", held);
-	(void)json_object_set_new(o, "attention", named);
-	(void)json_object_set_new(status->other, "files", o);
-	admin_put(status->other, "incarnation", st.incarnation);
+	FIELD_SET(status, files, st.files);
+	FIELD_SET(status, inodes, st.inodes);
+	FIELD_SET(status, files_stale, stale);
+	FIELD_SET(status, files_unclean, unclean);
+	FIELD_SET(status, files_lost, lost);
+	FIELD_SET(status, files_orphaned, st.orphans);
+	FIELD_SET(status, files_leased, held);
+	status->has.attention = true;
+	FIELD_SET(status, incarnation, st.incarnation);
 }
 
 /* Adds how many files still have to move to other core servers, as last counted, and how fast they do. */
 static void add_moves(struct hint *h, struct cluster_status *status)
 {
-	static const char *const words[] = {
-		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
+	static const enum rebalance_state states[] = {
+		[CATALOG_BALANCE_WAITS] = REBALANCE_WAITS, [CATALOG_BALANCE_ON] = REBALANCE_ON,
+		[CATALOG_BALANCE_OFF] = REBALANCE_OFF,
 	};
 	const struct moves *m = &h->leader->jobs.moves;
 	const enum catalog_balance now = catalog_balance(h->catalog);
 	const bool waits = now == CATALOG_BALANCE_WAITS && h->config.rebalance_after != NSEC_NEVER;
 	const bool stalled = stalls_find(h, true).cause != SETBACK_NONE;
-	json_t *o = json_object();
 
-	admin_put_bool(o, "stalled", stalled);
-	STATUS_SET(status, moves_counted, m->counted == catalog_map(h->catalog)->version);
-	STATUS_SET(status, files_to_move, m->left.files);
-	STATUS_SET(status, files_stuck, m->left.stuck);
-	admin_put(o, "files_nameless", m->left.nameless);
-	admin_put(o, "files_damaged", m->left.damaged);
-	admin_put(o, "files_to_spread", m->left.spread);
-	admin_put(o, "files_to_grow", m->left.grow);
-	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
-	admin_put(o, "bytes_a_second", stalled ? 0 : m->speed * PAGE_BYTES);
-	admin_put_text(o, "rebalance", words[now]);
+	status->moves = (struct status_moves){
+		.counted = m->counted == catalog_map(h->catalog)->version, .rebalance = states[now],
+		.files_left = m->left.files, .files_stuck = m->left.stuck, .files_nameless = m->left.nameless,
+		.files_damaged = m->left.damaged, .files_to_spread = m->left.spread,
+		.files_to_grow = m->left.grow, .bytes = m->left.pages * PAGE_BYTES,
+		.bytes_a_second = stalled ? 0 : m->speed * PAGE_BYTES, .stalled = stalled,
+	};
 	if (waits) {
 		nsec_t left = m->map_since + h->config.rebalance_after - hint_now(h);
 
-		admin_put(o, "rebalance_in", (uint64_t)(MAX(left, 0) / NSEC_SEC));
+		FIELD_SET(&status->moves, rebalance_in, (uint64_t)(MAX(left, 0) / NSEC_SEC));
 	}
-	(void)json_object_set_new(status->other, "moves", o);
 }
 
-static struct cluster_status *make_status(struct hint *h, unsigned files_max)
+static struct cluster_status *make_status(struct hint *h, struct arena *a, unsigned files_max)
 {
-	struct cluster_status *status = status_new();
+	struct cluster_status *status = status_new(a);
 
 	problems_begin(status);
-	admin_put(status->other, "server", h->config.server);
+	FIELD_SET(status, server, h->config.server);
 	if (h->started) {
-		STATUS_SET(status, leader, voter_leader(h->voter));
-		STATUS_SET(status, term, voter_term(h->voter));
-		STATUS_SET(status, commit, voter_commit(h->voter));
-		admin_put(status->other, "applied", catalog_applied(h->catalog));
-		admin_put(status->other, "map", catalog_map(h->catalog)->version);
+		FIELD_SET(status, leader, voter_leader(h->voter));
+		FIELD_SET(status, term, voter_term(h->voter));
+		FIELD_SET(status, commit, voter_commit(h->voter));
+		FIELD_SET(status, applied, catalog_applied(h->catalog));
+		FIELD_SET(status, map, catalog_map(h->catalog)->version);
 		add_votes(h, status);
 		add_sites(h, status);
 		add_servers(h, status);
@@ -389,28 +362,39 @@ static struct cluster_status *make_status(struct hint *h, unsigned files_max)
 		add_moves(h, status);
 	}
 	health_judge(h, status, files_max);
+	if (h->started && files_max == FILES_COUNTED_MAX)
+		rebuilds_add(h, status);
 	return status;
+}
+
+bool status_answer(struct admin_call *call, const struct no_fields *in UNUSED, struct cluster_status *out)
+{
+	struct hint *h = call->ctx;
+
+	/* It would take sessions for ended or silent. */
+	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
+		return admin_reject(call, STATUS_NOT_LEADER,
+		                    "this hint server has only just become the leader");
+	if (call->asker)
+		return project_status(call, out);
+	*out = *make_status(h, call->arena, FILES_COUNTED_MAX);
+	return true;
 }
 
 json_t *hint_status_json(struct hint *h)
 {
-	struct cluster_status *status = make_status(h, FILES_COUNTED_MAX);
-	json_t *o;
+	LOCAL_ARENA(a);
 
-	if (h->started)
-		rebuilds_add(h, status);
-	o = status_to_json(status);
-	status_free(status);
-	return o;
+	return TO_JSON(cluster_status, make_status(h, &a, FILES_COUNTED_MAX));
 }
 
-struct cluster_status *hint_brief_status(struct hint *h)
+struct cluster_status *hint_brief_status(struct hint *h, struct arena *a)
 {
 	struct cluster_status *status;
 
 	if (!h->leader->ready || h->node.failed || !evidence_complete(h))
 		return NULL;
-	status = make_status(h, FILES_COUNTED_BRIEFLY);
+	status = make_status(h, a, FILES_COUNTED_BRIEFLY);
 	reports_add(h, status);
 	problems_of_servers(status);
 	certs_warn(h, status);

@@ -1,6 +1,5 @@
 /* Finishes an upgrade: raises the level when every server knows the new one (node/level.c). */
 #include "common/admin/status/problems.h"
-#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 
@@ -33,52 +32,33 @@ enum status hint_raise_level(struct hint *h, server_id_t *culprit)
 	return STATUS_OK;
 }
 
-static json_t *refusal(const struct hint *h, enum status s, server_id_t culprit)
+bool level_run_finish(struct admin_call *call, const struct no_fields *in UNUSED, struct upgrade_finished *out)
 {
-	char *why;
-	json_t *o;
-
-	if (s == STATUS_NOT_LEADER)
-		why = mem_printf("this hint server does not lead");
-	else if (s == STATUS_NOT_PERMITTED)
-		why = mem_printf("server %u runs an older release: install distcloud %s on its machine and "
-		                 "restart it", culprit, level_version(h->env->levels.known));
-	else if (voters_find(h, culprit))
-		why = mem_printf("hint server %u is not heard, and every hint server has to run the new "
-		                 "release: start it, or replace it", culprit);
-	else
-		why = mem_printf("server %u has a session, but has not told this leader its release; repeat "
-		                 "the command in a few seconds",
-		                 culprit);
-	o = admin_refuse(&s, s, why);
-	admin_put_bool(o, "again", s == STATUS_BUSY);
-	mem_free(why);
-	return o;
-}
-
-json_t *level_run_finish(void *ctx, const json_t *args, enum status *status)
-{
-	struct hint *h = ctx;
+	struct hint *h = call->ctx;
 	server_id_t culprit = 0;
 	const enum status s = hint_raise_level(h, &culprit);
-	json_t *o;
 
-	(void)args;
-	if (s != STATUS_OK && s != STATUS_EXISTS) {
-		*status = s;
-		return refusal(h, s, culprit);
-	}
-	o = json_object();
-	admin_put_bool(o, "changed", s == STATUS_OK);
-	admin_put(o, "level", h->env->levels.known);
-	return o;
+	*out = (struct upgrade_finished){.changed = s == STATUS_OK, .level = h->env->levels.known};
+	if (s == STATUS_OK || s == STATUS_EXISTS)
+		return true;
+	FIELD_SET(&call->refusal, again, s == STATUS_BUSY);
+	if (s == STATUS_NOT_LEADER)
+		return admin_reject(call, s, "this hint server does not lead");
+	if (s == STATUS_NOT_PERMITTED)
+		return admin_reject(call, s, "server %u runs an older release: install distcloud %s on its "
+		                    "machine and restart it", culprit, level_version(h->env->levels.known));
+	if (voters_find(h, culprit))
+		return admin_reject(call, s, "hint server %u is not heard, and every hint server has to run "
+		                    "the new release: start it, or replace it", culprit);
+	return admin_reject(call, s, "server %u has a session, but has not told this leader its release; "
+	                    "repeat the command in a few seconds", culprit);
 }
 
 void level_add_status(const struct hint *h, struct cluster_status *status)
 {
 	const unsigned level = catalog_level(h->catalog);
 
-	STATUS_SET(status, level, level);
+	FIELD_SET(status, level, level);
 	for (unsigned i = 0; i < LEVEL_REFUSED_MAX; i++) {
 		const server_id_t id = h->node.too_old[i].server;
 

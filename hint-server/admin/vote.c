@@ -158,7 +158,10 @@ static bool take_wish(const json_t *o, struct vote_wish *out)
 	const json_int_t id = json_integer_value(json_object_get(o, "id"));
 	enum hint_goal goal;
 
-	if (!vote_goal_named(json_string_value(json_object_get(o, "goal")), &goal))
+	const char *name = json_string_value(json_object_get(o, "goal"));
+
+	goal = hint_goal_named(name);
+	if (!name || strcmp(name, hint_goal_name(goal)) != 0)
 		return false;
 	*out = (struct vote_wish){(server_id_t)id, goal, json_string_value(json_object_get(o, "addr"))};
 	return id > 0 && id < SERVER_LEADER;

@@ -124,7 +124,7 @@ static void count_crowded_briefly(struct hint *h, struct cluster_status *status,
 		return;
 	t->uncrowded_to = out->last;
 	t->uncrowded += files_max;
-	STATUS_SET(status, partial, true);
+	FIELD_SET(status, partial, true);
 }
 
 static void judge_placement(struct hint *h, struct cluster_status *status, unsigned files_max)
@@ -134,7 +134,7 @@ static void judge_placement(struct hint *h, struct cluster_status *status, unsig
 	char why[64];
 
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
-		STATUS_SET(status, files_crowded,
+		FIELD_SET(status, files_crowded,
 		           sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
 		if (map->servers == 0)
 			PROBLEM_ADD(status, TOO_FEW_CORES, .detail = "there is no core server");
@@ -147,7 +147,7 @@ static void judge_placement(struct hint *h, struct cluster_status *status, unsig
 		count_crowded_briefly(h, status, files_max, &crowded);
 	else if (sites_with_cores(map) >= REPLICAS)
 		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
-	STATUS_SET(status, files_crowded, crowded.files);
+	FIELD_SET(status, files_crowded, crowded.files);
 	if (crowded.files)
 		PROBLEM_ADD(status, FILES_CROWDED, .ino = crowded.first, .n = crowded.files,
 		            .more = crowded.more);

@@ -21,8 +21,8 @@ static void mark(struct cluster_status *status, struct status_problem *p)
 {
 	char *text = mem_printf("%s (drill)", p->text);
 
-	STATUS_SET(p, drill, true);
-	STATUS_SET(p, remedy, remedy);
+	FIELD_SET(p, drill, true);
+	FIELD_SET(p, remedy, remedy);
 	STATUS_SET_TEXT(status, p, text, text);
 	mem_free(text);
 }

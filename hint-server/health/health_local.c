@@ -56,7 +56,8 @@ static void judge_waiting(struct hint *h, struct cluster_status *status, const s
 static struct status_home *home_of(struct hint *h, struct cluster_status *status, const struct catalog_log *log,
                                    const struct log_finding *found)
 {
-	struct server_ids ids = {0};
+	uint64_t at[REPLICAS] = {0};
+	struct number_list ids = {.at = at};
 	char path[HEALTH_PATH_BYTES];
 	struct status_home *home;
 	json_t *shown;
@@ -64,13 +65,11 @@ static struct status_home *home_of(struct hint *h, struct cluster_status *status
 	for (; ids.n < REPLICAS && found->server[ids.n]; ids.n++)
 		ids.at[ids.n] = found->server[ids.n];
 	FOR_EACH_IN(known, &status->homes)
-		if (memcmp(known->servers.at, ids.at, sizeof(ids.at)) == 0)
+		if (memcmp(known->servers.at, ids.at, sizeof(at)) == 0)
 			return known;
-	home = status_add_home(status);
+	ids.at = arena_dup(status->arena, at, sizeof(at));
+	home = LIST_NEW(status->arena, &status->homes, .servers = ids);
 	shown = admin_path(health_path(h, log->group, path));
-	STATUS_SET(home, servers, ids);
-	STATUS_SET(home, in_use, 0);
-	STATUS_SET(home, unrecovered, 0);
 	STATUS_SET_TEXT(status, home, path, json_string_value(shown));
 	json_decref(shown);
 	return home;
@@ -115,10 +114,10 @@ static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o,
 	judge_waiting(h, status, &away, PROBLEM_HOME_AWAY);
 	judge_waiting(h, status, &lost, PROBLEM_HOME_LOST);
 	admin_put(o, "logs", logs);
-	STATUS_SET(status, local_waiting, all.files);
+	FIELD_SET(status, local_waiting, all.files);
 	admin_put(o, "waiting_groups", json_object_size(all.groups));
 	(void)json_object_set_new(o, "waiting", named);
-	LIST_BEGIN(&status->homes);
+	status->has.homes = true;
 	json_decref(all.groups);
 	json_decref(lost.groups);
 	json_decref(away.groups);
@@ -142,7 +141,7 @@ static void judge_lag(struct hint *h, struct cluster_status *status, project_t p
 			            .n = beat->behind_ms / 1000, .other = hint_site_name(h, s.site),
 			            .name = health_path(h, beat->behind_group, path));
 	}
-	STATUS_SET(status, local_behind_ms, most);
+	FIELD_SET(status, local_behind_ms, most);
 }
 
 static bool group_next(struct hint *h, project_t project, struct catalog_group *g)
@@ -200,7 +199,7 @@ void health_judge_local(struct hint *h, struct cluster_status *status, project_t
 	if (!catalog_settings(h->catalog))
 		return;
 	o = json_object();
-	STATUS_SET(status, local_groups, count_groups(h, project));
+	FIELD_SET(status, local_groups, count_groups(h, project));
 	judge_logs(h, status, o, project);
 	judge_lag(h, status, project);
 	judge_takeovers(h, status, project);

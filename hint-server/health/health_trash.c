@@ -99,9 +99,9 @@ void health_judge_trash(struct hint *h, struct cluster_status *status, project_t
 	if (catalog_level(h->catalog) < LEVEL_TRASH)
 		return;
 	sum = catalog_trash_sum(h->catalog, project);
-	STATUS_SET(status, trash_keep_s, catalog_policy(h->catalog).time[POLICY_TRASH].seconds);
-	STATUS_SET(status, trash_entries, sum.entries);
-	STATUS_SET(status, trash_bytes, sum.pages * PAGE_BYTES);
+	FIELD_SET(status, trash_keep_s, catalog_policy(h->catalog).time[POLICY_TRASH].seconds);
+	FIELD_SET(status, trash_entries, sum.entries);
+	FIELD_SET(status, trash_bytes, sum.pages * PAGE_BYTES);
 	judge_images(h, status, project);
 	judge_causes(h, status, project);
 	if (sum.entries > 0)

@@ -90,10 +90,9 @@ static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t 
 		PROBLEM_ADD(status, ALONE, .site = name, .n = n);
 }
 
-static uint64_t judge_sites_alone(struct hint *h, json_t *safety, struct cluster_status *status)
+static uint64_t judge_sites_alone(struct hint *h, struct cluster_status *status)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *by_site = json_object();
 	uint16_t two[2];
 	const bool are_two = catalog_two_sites(h->catalog, two);
 	uint64_t all = 0;
@@ -104,11 +103,12 @@ static uint64_t judge_sites_alone(struct hint *h, json_t *safety, struct cluster
 
 		if (n == 0)
 			continue;
-		admin_put(by_site, map->site[i].name, n);
+		LIST_NEW(status->arena, &status->alone_by_site, .name = status_keep(status, map->site[i].name),
+		         .value = n);
 		judge_alone(h, site, are_two ? two[two[0] == site] : 0, n, status);
 		all += n;
 	}
-	(void)json_object_set_new(safety, "alone", by_site);
+	status->has.alone_by_site = true;
 	return all;
 }
 
@@ -163,7 +163,7 @@ static void judge_growth(struct hint *h, struct cluster_status *status)
 {
 	const struct moves *m = &h->leader->jobs.moves;
 
-	STATUS_SET(status, files_growing, m->left.grow);
+	FIELD_SET(status, files_growing, m->left.grow);
 	if (m->left.grow)
 		PROBLEM_ADD(status, FILES_GROWING, .n = m->left.grow);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
@@ -172,24 +172,30 @@ static void judge_growth(struct hint *h, struct cluster_status *status)
 }
 
 /* For each site, a project that uses it and has fewer sites than the cluster gives to other files. */
-static json_t *narrow_projects(struct hint *h, unsigned sites)
+static void add_narrow_projects(struct hint *h, struct cluster_status *status, unsigned sites)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *by_site = json_object();
 	struct catalog_project p;
 
 	for (const struct map_rule *r = map->rule; r < map->rule + map->rules; r++) {
 		if (map_safety_in(map, r->sites).sites >= sites || !catalog_project(h->catalog, r->project, &p))
 			continue;
-		for (const struct map_site *s = map->site; s < map->site + map->sites; s++)
-			if (r->sites >> (s->id - 1) & 1)
-				admin_put_text(by_site, s->name, p.name);
+		for (const struct map_site *s = map->site; s < map->site + map->sites; s++) {
+			struct site_project *entry = MAP_FIND(&status->narrow_projects, s->name);
+
+			if (!(r->sites >> (s->id - 1) & 1))
+				continue;
+			if (!entry)
+				entry = LIST_NEW(status->arena, &status->narrow_projects,
+				                 .site = status_keep(status, s->name));
+			entry->project = status_keep(status, p.name);
+		}
 	}
-	return by_site;
+	status->has.narrow_projects = true;
 }
 
 /* What the next failure costs is less than the shape promises while anything is amiss with the data. */
-static char *sum_up(struct hint *h, struct map_safety n, const struct problem_list *problems)
+static char *sum_up(struct hint *h, struct map_safety n, const struct status_problem_list *problems)
 {
 	const char *shape = describe_now(h, n), *first = NULL;
 	unsigned votes = 0;
@@ -214,7 +220,7 @@ void safety_judge(struct hint *h, struct cluster_status *status)
 	json_t *o = json_object();
 	char *text;
 
-	STATUS_SET(status, files_alone, judge_sites_alone(h, o, status));
+	FIELD_SET(status, files_alone, judge_sites_alone(h, status));
 	judge_link_checks(h, status);
 	judge_growth(h, status);
 	if (n.sites == 1 || n.sites == 2)
@@ -222,11 +228,11 @@ void safety_judge(struct hint *h, struct cluster_status *status)
 	text = sum_up(h, n, &status->problems);
 	STATUS_SET_TEXT(status, status, safety, text);
 	mem_free(text);
-	(void)json_object_set_new(o, "narrow_projects", narrow_projects(h, n.sites));
-	STATUS_SET(status, copies, n.copies);
-	STATUS_SET(status, machines, n.machines);
-	STATUS_SET(status, sites, n.sites);
-	STATUS_SET(status, alone_policy,
+	add_narrow_projects(h, status, n.sites);
+	FIELD_SET(status, copies, n.copies);
+	FIELD_SET(status, machines, n.machines);
+	FIELD_SET(status, sites, n.sites);
+	FIELD_SET(status, alone_policy,
 	           catalog_policy(h->catalog).go_on ? ALONE_POLICY_GO_ON : ALONE_POLICY_WAIT);
 	STATUS_SET_TEXT(status, status, verdict, hint_site_name(h, catalog_policy(h->catalog).verdict));
 	(void)json_object_set_new(o, "policy", policy_json(h, catalog_policy(h->catalog)));

@@ -510,15 +510,15 @@ static void tell_others(struct monitor *m)
 	struct incident *i = journal_next_to_send(m->journal);
 	struct coder c = coder_writer();
 	struct cluster_status *status;
+	LOCAL_ARENA(a);
 
 	if (i) {
 		code_incident(&c, i);
 		reporter_send(m->reporter, REPORT_INCIDENT, &c);
 	}
-	if ((status = hint_brief_status(m->hint))) {
+	if ((status = hint_brief_status(m->hint, &a))) {
 		c = coder_writer();
 		summary_write(&c, status, m->env->levels.cluster);
-		status_free(status);
 		reporter_send(m->reporter, REPORT_CLUSTER, &c);
 	}
 	c = coder_writer();

@@ -116,7 +116,7 @@ static void take_check(struct check *out, const struct status_problem *check)
 }
 
 /* Marks up to `room` more checks of this severity, and returns how many. once: one of each code. */
-static unsigned choose(const struct problem_list *checks, bool *marked, unsigned room, unsigned severity,
+static unsigned choose(const struct status_problem_list *checks, bool *marked, unsigned room, unsigned severity,
                        bool once)
 {
 	const char *codes[SUMMARY_CHECKS_MAX];
@@ -139,7 +139,7 @@ static unsigned choose(const struct problem_list *checks, bool *marked, unsigned
 void checks_take(struct checks *out, const struct cluster_status *status, enum severity least,
                  enum severity most)
 {
-	const struct problem_list *checks = &status->checks;
+	const struct status_problem_list *checks = &status->checks;
 	bool *marked = mem_new_array(checks->n + 1, sizeof(*marked));
 	unsigned room = SUMMARY_CHECKS_MAX;
 
@@ -160,19 +160,23 @@ void checks_take(struct checks *out, const struct cluster_status *status, enum s
 
 static void fill_summary(struct summary *s, const struct cluster_status *status)
 {
+	const json_t *drill = status_section(status, "drill"), *passed = json_object_get(drill, "passed");
+
 	*s = (struct summary){
 		.leader = status->leader, .term = status->term,
 		.margin = status->margin, .problems = status->problems.n,
 		.files = status->files, .files_stale = status->files_stale,
 		.files_unclean = status->files_unclean, .files_lost = status->files_lost,
-		.files_to_move = status->files_to_move,
+		.files_to_move = status->moves.files_left,
 		.files_alone = status->files_alone, .files_growing = status->files_growing,
 		.copies = status->copies, .verdict = *status->verdict != '\0', .partial = status->partial,
 		.catalog_used = status->catalog_used, .catalog_bytes = status->catalog_bytes,
 		.local_groups = status->local_groups, .local_waiting = status->local_waiting,
 		.local_behind_ms = status->local_behind_ms,
-		.drills = {status->drill_scheduled, status->drill_running, status->drill_passed_ms,
-		           status->drill_stall_ms, status->drill_recovery_ms},
+		.drills = {!!json_object_get(drill, "schedule"), !!json_object_get(drill, "running"),
+		           (uint64_t)json_integer_value(json_object_get(passed, "time_ms")),
+		           (uint64_t)json_integer_value(json_object_get(passed, "stall_ms")),
+		           (uint64_t)json_integer_value(json_object_get(passed, "recovery_ms"))},
 	};
 	text_escape(s->safety, sizeof(s->safety), status->safety);
 }

@@ -79,8 +79,8 @@ static void warn_of_server(const struct monitor *m, struct cluster_status *statu
 	if (!status_find(status, id)) {
 		struct status_server *entry = status_add_server(status);
 
-		STATUS_SET(entry, id, id);
-		STATUS_SET(entry, kind, s->shown.kind == SERVER_CORE || s->shown.kind == SERVER_ACCESS
+		FIELD_SET(entry, id, id);
+		FIELD_SET(entry, kind, s->shown.kind == SERVER_CORE || s->shown.kind == SERVER_ACCESS
 		                                ? (enum server_kind)s->shown.kind : SERVER_HINT);
 		STATUS_SET_TEXT(status, entry, site, site);
 		STATUS_SET_TEXT(status, entry, host, s->machine);
@@ -190,7 +190,8 @@ static void warn_of_disk(const struct monitor *m, struct cluster_status *status,
 
 static void add_warnings(const struct monitor *m, struct view *v)
 {
-	struct cluster_status *status = status_new();
+	LOCAL_ARENA(arena);
+	struct cluster_status *status = status_new(&arena);
 
 	FOR_EACH_MEMBER(m, s) {
 		if (!member_heard(m, s))
@@ -212,7 +213,6 @@ static void add_warnings(const struct monitor *m, struct view *v)
 			warn_of_link(m, status, a, b);
 	warn_of_loss(m, status);
 	checks_take(&v->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
-	status_free(status);
 }
 
 static PRINTF(2, 3) void add(struct view *v, const char *fmt, ...)

@@ -15,6 +15,7 @@
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/catalog/projects.h"
 
+struct arena;
 struct cluster_status;
 
 #define HINT_VOTERS_MAX HINT_LIST_MAX
@@ -185,20 +186,12 @@ void hint_use_reports(struct hint *h, bool (*find)(void *ctx, server_id_t id, st
                       void *ctx);
 #define HOST_BYTES 72
 void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES]); /* as in the status, or "" */
-/* Cluster status for `distcloud status`; complete only on the leader. A new object:
- * what status/status.h lists, and {"server", "applied", "map", "incarnation",
- *  "refused": [{"id", "addr", "server_addr"}] those that came with the id of a server that ran,
- *  "sites": [{"id", "name"}],
- *  "files": {"total", "stale", "unclean", "orphans", "held", "attention": [{"path" or null, "ino",
- *            "epoch", "stale", "unclean", "alone": bool}], the first 20 that need repair or a lost site},
- *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
- *            "counted": false as long as these are not known}; absent if there are none}
- * Also "restore" (restored.c). */
+/* A new object, as struct cluster_status declares it. Only the leader's is complete. */
 json_t *hint_status_json(struct hint *h);
 /* The same, cheap enough for every second: it looks at a few hundred files at most, and finds no paths for
  * them. It is `partial` if hint_status_json() might name a problem that this does not.
- * NULL unless this server leads and knows the state of all sessions; status_free() it. */
-struct cluster_status *hint_brief_status(struct hint *h);
+ * NULL unless this server leads and knows the state of all sessions. */
+struct cluster_status *hint_brief_status(struct hint *h, struct arena *a);
 /* `file show`; NULL: no such file. {"ino", "type", "size", "state": [text], "block_bytes",
  *  "map", "home": site name, "sites": [names], "holder": server id or 0, "epoch", "stale_runs":
  *  [{"first", "last", "site"}]}; size as the catalog knows it: of a file that is held, as of when its lease

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Only the status' codec compares the names of servers' states and kinds, votes' goals, severities and
+"""Only the codec compares the names of servers' states and kinds, votes' goals, severities and
 problems, and of the states of certificates, intent logs and drills.
 
 usage: state_names.py ROOT
@@ -10,7 +10,7 @@ import os
 import re
 import sys
 
-CODEC, TABLE = "common/admin/status/codec.c", "common/admin/status/table.h"
+NAMES, TABLE = "common/admin/status/names.h", "common/admin/status/table.h"
 TOKEN = re.compile(r"""/\*.*?\*/|'(?:\\.|[^'])+'|"(?:\\.|[^"\\])*"|\w+\s*\(|[()]""", re.S)
 COMPARES = re.compile(r"\w*cmp|json_equal|\w*_is|\w*_eq|(\w+_)?(is|has|same)_\w+")
 # Words that also mean other things count only if their line says what they are.
@@ -24,9 +24,9 @@ def read(path):
 
 
 def names_of(root):
-    tables = re.findall(r"const (?:kinds|\w*states|goals|severities|intent_causes|drill_\w+)\[\] = \{(.*?)\};",
-                        read(f"{root}/{CODEC}"), re.S)
-    assert len(tables) == 9, f"{CODEC} has other tables of names"
+    lists = re.findall(r"#define (\w+)\(X\)(.*?)\nSCHEMA_", read(f"{root}/{NAMES}"), re.S)
+    tables = [rows for name, rows in lists if name != "ALONE_POLICIES"]  # also words of the command line
+    assert len(tables) >= 9, f"{NAMES} has fewer lists of names"
     codes = re.findall(r'X\(\w+, "([\w-]+)"', read(f"{root}/{TABLE}"))
     return {"healthy", *re.findall(r'"([\w-]+)"', "".join(tables)), *codes}
 
@@ -60,8 +60,8 @@ def faults(root):
     for top in ("hint-server", "cli"):
         for path in sorted(glob.glob(f"{root}/{top}/**/*.[ch]", recursive=True)):
             name = os.path.relpath(path, root)
-            for line, word in compared(read(path), names) if name != CODEC else ():
-                yield f"{name}:{line}: {word} is compared as a string: use its enum of common/admin/status/status.h"
+            for line, word in compared(read(path), names):
+                yield f"{name}:{line}: {word} is compared as a string: use its enum in common/admin/status"
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ char *problem_cert_lack(const struct status_cert *cert)
 }
 
 /* Only the first is named, and one without a certificate before those that it keeps in the clear. */
-static void judge_pending(struct cluster_status *status, const struct cert_list *certs)
+static void judge_pending(struct cluster_status *status, const struct status_cert_list *certs)
 {
 	char *lack;
 
@@ -37,7 +37,7 @@ static void judge_pending(struct cluster_status *status, const struct cert_list 
 	}
 }
 
-void problems_of_certs(struct cluster_status *status, const struct cert_list *certs)
+void problems_of_certs(struct cluster_status *status, const struct status_cert_list *certs)
 {
 	judge_pending(status, certs);
 	FOR_EACH_IN(cert, certs)

@@ -1,8 +1,6 @@
 /* A dead machine or site is one problem, however many servers it has. */
 #include "common/admin/status/problems.h"
 
-#include "common/base/mem.h"
-
 #define NAMED_MAX 8 /* servers or machines in one text */
 
 /* A site, or one machine of it. */
@@ -44,24 +42,14 @@ static bool is_dead(const struct cluster_status *status, struct place at)
 	return down > 1 && down >= servers;
 }
 
-/* The keys of `names`, after `what`; mem_free() it. */
-static char *enumerate(const char *what, json_t *names)
+/* The names, after `what`. */
+static const char *enumerate(struct arena *a, const char *what, const struct text_list *names)
 {
-	char *text = mem_printf("%s%s", what, json_object_size(names) > 1 ? "s" : "");
-	const char *name;
-	unsigned n = 0;
-	json_t *unused;
+	const char *text = arena_printf(a, "%s%s", what, names->n > 1 ? "s" : "");
 
-	json_object_foreach(names, name, unused) {
-		char *before = text;
-
-		text = n == NAMED_MAX ? mem_printf("%s and %zu more", before, json_object_size(names) - n)
-		                      : mem_printf("%s%s %s", before, n ? "," : "", name);
-		mem_free(before);
-		if (n++ == NAMED_MAX)
-			break;
-	}
-	return text;
+	for (size_t i = 0; i < names->n && i < NAMED_MAX; i++)
+		text = arena_printf(a, "%s%s %s", text, i ? "," : "", names->at[i]);
+	return names->n > NAMED_MAX ? arena_printf(a, "%s and %zu more", text, names->n - NAMED_MAX) : text;
 }
 
 static bool has_namesake(const struct cluster_status *status, struct place at, const char *host)
@@ -76,36 +64,29 @@ static bool has_namesake(const struct cluster_status *status, struct place at, c
 static struct status_problem *check_of(struct cluster_status *status, struct place at)
 {
 	struct problem p = {at.host ? PROBLEM_MACHINE_DOWN : PROBLEM_SITE_DOWN, .site = at.site, .host = ""};
-	json_t *hosts = json_object(), *ids = json_object();
-	struct status_problem *check;
+	struct text_list hosts = {0}, ids = {0};
 	server_id_t first = 0;
-	char *detail;
+	LOCAL_ARENA(a);
 
 	FOR_EACH_IN(s, &status->servers) {
 		if (!is_in(s, at) || s->state == SERVER_DRAINED)
 			continue;
-		char *id = mem_printf("%" PRIu32, s->id);
-
-		(void)json_object_set_new(ids, id, json_true());
-		(void)json_object_set_new(hosts, s->host, json_true());
-		p.host = json_object_size(hosts) == 1 ? s->host : "";
+		LIST_APPEND(&a, &ids, arena_printf(&a, "%" PRIu32, s->id));
+		if (!texts_have(&hosts, s->host))
+			LIST_APPEND(&a, &hosts, s->host);
+		p.host = hosts.n == 1 ? s->host : "";
 		first = first ? first : s->id;
-		mem_free(id);
 	}
 	p.member = has_namesake(status, at, p.host) ? first : 0;
-	p.detail = detail =
-		at.host || json_object_get(hosts, "") ? enumerate("server", ids) : enumerate("machine", hosts);
-	check = problem_check(status, &p);
-	mem_free(detail);
-	json_decref(hosts);
-	json_decref(ids);
-	return check;
+	p.detail = at.host || texts_have(&hosts, "") ? enumerate(&a, "server", &ids)
+	                                             : enumerate(&a, "machine", &hosts);
+	return problem_check(status, &p);
 }
 
 /* The new check takes the place of check `first`, which is the first that it replaces. */
 static void merge(struct cluster_status *status, size_t first, struct place at)
 {
-	struct problem_list *checks = &status->checks;
+	struct status_problem_list *checks = &status->checks;
 	size_t n = first + 1;
 
 	checks->at[first] = check_of(status, at);

@@ -92,7 +92,6 @@ static char *field(const struct cluster_status *status, const struct problem *p,
 static const char *fill(struct cluster_status *status, const struct problem *p, const char *form, bool remedy)
 {
 	char *done = mem_printf("%s", "");
-	const char *kept;
 
 	while (*form) {
 		const bool is_field = *form == '{';
@@ -108,9 +107,7 @@ static const char *fill(struct cluster_status *status, const struct problem *p, 
 		mem_free(value);
 		mem_free(piece);
 	}
-	kept = status_keep(status, done);
-	mem_free(done);
-	return kept;
+	return arena_take_text(status->arena, done);
 }
 
 /* --- entries --- */
@@ -123,12 +120,12 @@ struct status_problem *problem_check(struct cluster_status *status, const struct
 	struct status_problem *check = status_new_problem(status);
 
 	CHECK(p->code != PROBLEM_UNKNOWN);
-	STATUS_SET(check, code, p->code);
-	STATUS_SET(check, severity, r->severity);
-	STATUS_SET(check, text, fill(status, p, r->text, false));
-	STATUS_SET(check, remedy, fill(status, p, r->remedy, true));
-	STATUS_SET(check, culprit, fill(status, p, culprit, false));
-	STATUS_SET(check, server, p->server);
+	FIELD_SET(check, code, p->code);
+	FIELD_SET(check, severity, r->severity);
+	FIELD_SET(check, text, fill(status, p, r->text, false));
+	FIELD_SET(check, remedy, fill(status, p, r->remedy, true));
+	FIELD_SET(check, culprit, fill(status, p, culprit, false));
+	FIELD_SET(check, server, p->server);
 	return check;
 }
 
@@ -143,29 +140,34 @@ static struct status_problem *problem_entry(struct cluster_status *status, const
 	if (about == ABOUT_SERVER)
 		about = kind == SERVER_HINT ? ABOUT_VOTES : kind == SERVER_ACCESS ? ABOUT_ACCESS : ABOUT_DATA;
 	*entry = *check;
-	STATUS_SET(entry, about, about);
+	FIELD_SET(entry, about, about);
 	STATUS_SET_TEXT(status, entry, host, host_of(status, p));
-	STATUS_SET(entry, peer, p->peer);
-	STATUS_SET(entry, ino, p->ino);
+	FIELD_SET(entry, peer, p->peer);
+	FIELD_SET(entry, ino, p->ino);
 	STATUS_SET_TEXT(status, entry, site, p->site ? p->site : "");
 	return entry;
 }
 
 static void set_healthy(struct cluster_status *status)
 {
-	STATUS_SET(status, health, HEALTH_WELL);
+	FIELD_SET(status, health, HEALTH_WELL);
 	status->healthy = true;
 }
 
+/* The buffer doubles, since the arena would keep a copy of the text for each of thousands of problems. */
 static void add_to_health(struct cluster_status *status, const struct status_problem *check)
 {
 	char *health = status->healthy ? mem_printf(HEALTH_DEGRADED "%s", check->text)
 	                               : mem_printf("%s; %s", status->health, check->text);
+	const size_t bytes = strlen(health) + 1;
 
-	mem_free(status->own_health);
-	status->own_health = health;
-	STATUS_SET(status, health, health);
+	if (bytes > status->health_buffer_bytes) {
+		status->health_buffer_bytes = 2 * bytes;
+		status->health_buffer = arena_alloc(status->arena, 2 * bytes);
+	}
+	FIELD_SET(status, health, memcpy(status->health_buffer, health, bytes));
 	status->healthy = false;
+	mem_free(health);
 }
 
 void problems_sum_up(struct cluster_status *status)
@@ -178,10 +180,7 @@ void problems_sum_up(struct cluster_status *status)
 
 void problems_begin(struct cluster_status *status)
 {
-	LIST_BEGIN(&status->checks);
-	LIST_BEGIN(&status->problems);
-	LIST_BEGIN(&status->warnings);
-	LIST_BEGIN(&status->notices);
+	status->has.checks = status->has.problems = status->has.warnings = status->has.notices = true;
 	if (!status->has.health)
 		set_healthy(status);
 }
@@ -192,15 +191,14 @@ void problem_add(struct cluster_status *status, const struct problem *p)
 
 	problems_begin(status);
 	if (check->severity >= SEVERITY_ERROR) {
-		LIST_ADD(&status->problems, problem_entry(status, p, check));
+		LIST_APPEND(status->arena, &status->problems, problem_entry(status, p, check));
 		add_to_health(status, check);
 	} else {
 		struct text_list *list = check->severity == SEVERITY_WARNING ? &status->warnings
 		                                                             : &status->notices;
-		char *sentence = mem_printf("%s%s%s", check->text, *check->remedy ? ": " : "", check->remedy);
 
-		LIST_ADD(list, status_keep(status, sentence));
-		mem_free(sentence);
+		LIST_APPEND(status->arena, list, arena_printf(status->arena, "%s%s%s", check->text,
+		                                              *check->remedy ? ": " : "", check->remedy));
 	}
-	LIST_ADD(&status->checks, check);
+	LIST_APPEND(status->arena, &status->checks, check);
 }

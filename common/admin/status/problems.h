@@ -4,7 +4,7 @@
  * Whoever finds one adds it to the lists of a status (status.h). */
 #pragma once
 
-#include "common/admin/status/codec.h"
+#include "common/admin/status/status.h"
 
 #define EVENT_SHOWN_MINUTES (24 * 60) /* the warning of something that is over */
 
@@ -39,7 +39,7 @@ struct status_problem *problem_check(struct cluster_status *status, const struct
 void problems_sum_up(struct cluster_status *status); /* sets the health after `checks` was changed directly */
 
 /* --- certs.c --- */
-void problems_of_certs(struct cluster_status *status, const struct cert_list *certs);
+void problems_of_certs(struct cluster_status *status, const struct status_cert_list *certs);
 /* NULL, or what follows the server's name; mem_free() it. */
 char *problem_cert_lack(const struct status_cert *cert);
 

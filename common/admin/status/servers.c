@@ -23,13 +23,13 @@ static void judge_unreached_hints(struct cluster_status *status, const struct st
 /* Programs on its mount have not noticed, so nobody else would tell. */
 static void judge_keeper(struct cluster_status *status, const struct status_server *s)
 {
-	const uint64_t minutes = s->crashed_ms_ago / 60000;
+	const uint64_t minutes = s->keeper.crashed_ms_ago / 60000;
 	char crashes[24];
 
-	snprintf(crashes, sizeof(crashes), "%" PRIu64, s->crashes);
-	if (s->runs_previous)
+	snprintf(crashes, sizeof(crashes), "%" PRIu64, s->keeper.crashes);
+	if (s->keeper.runs_previous)
 		PROBLEM_ADD(status, ACCESS_FELL_BACK, .server = s->id);
-	if (s->crashes > 0 && minutes < EVENT_SHOWN_MINUTES)
+	if (s->keeper.crashes > 0 && minutes < EVENT_SHOWN_MINUTES)
 		PROBLEM_ADD(status, ACCESS_CRASHED, .server = s->id, .n = minutes, .detail = crashes);
 }
 

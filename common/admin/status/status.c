@@ -1,173 +1,67 @@
-/* The memory of a status, and finding its entries. */
+/* Makes a status, and finds its entries. */
 #include "common/admin/status/status.h"
 
-#include "common/base/mem.h"
 #include "common/server/admin.h"
 
-/* A text, or an entry with its `other`. */
-struct status_part {
-	struct status_part *next;
-	void *memory;
-	json_t **other;
-};
+static const struct status_server empty_server = {
+	.site = "", .addr = "", .host = "", .machine = "", .version = "", .commit = "", .site_configured = ""};
+static const struct status_problem empty_problem = {
+	.severity = SEVERITY_ERROR, .text = "", .remedy = "", .culprit = "", .host = "", .site = ""};
 
-#define EMPTY_TEXT(member) .member = "",
-#define EMPTY_SEVERITY(member) .member = SEVERITY_ERROR,
-#define EMPTY_ID(member)
-#define EMPTY_IDS(member)
-#define EMPTY_NUMBER(member)
-#define EMPTY_FLAG(member)
-#define EMPTY_EXISTS(member)
-#define EMPTY_KIND(member)
-#define EMPTY_STATE(member)
-#define EMPTY_GOAL(member)
-#define EMPTY_CODE(member)
-#define EMPTY_ABOUT(member)
-#define EMPTY_ALONE(member)
-#define X(type, member, key) EMPTY_##type(member)
-static const struct status_server empty_server = {SERVER_FIELDS(X)};
-static const struct status_vote empty_vote = {VOTE_FIELDS(X)};
-static const struct status_problem empty_problem = {PROBLEM_FIELDS(X)};
-static const struct status_home empty_home = {HOME_FIELDS(X)};
-static const struct status_site empty_site = {.name = "", .narrow_project = ""};
-static const struct cluster_status empty_status = {CLUSTER_FIELDS(X)};
-#undef X
-
-void *list_grown(void *at, size_t n)
+void status_adopt(struct cluster_status *status, struct arena *a)
 {
-	void **items = mem_resize(at, n + 2, sizeof(void *));
-
-	memset(items + n, 0, 2 * sizeof(void *));
-	return items;
+	status->arena = a;
+	status->healthy = strcmp(status->health, HEALTH_WELL) == 0;
+	status->other = (json_t *)status->decoded_from;
 }
 
-struct cluster_status *status_new(void)
+struct cluster_status *status_from_json(struct arena *a, json_t *o)
 {
-	struct cluster_status *status = mem_dup(&empty_status, sizeof(*status));
+	struct cluster_status *status = arena_alloc(a, sizeof(*status));
 
-	status->other = json_object();
+	FROM_JSON(cluster_status, a, arena_take_json(a, o), status);
+	status_adopt(status, a);
 	return status;
 }
 
-void status_free(struct cluster_status *status)
+struct cluster_status *status_new(struct arena *a)
 {
-	if (!status)
-		return;
-	while (status->parts) {
-		struct status_part *part = status->parts;
+	struct cluster_status *status = status_from_json(a, json_object());
 
-		status->parts = part->next;
-		if (part->other)
-			json_decref(*part->other);
-		mem_free(part->memory);
-		mem_free(part);
-	}
-	mem_free(status->servers.at);
-	mem_free(status->votes.at);
-	mem_free(status->checks.at);
-	mem_free(status->problems.at);
-	mem_free(status->warnings.at);
-	mem_free(status->notices.at);
-	mem_free(status->homes.at);
-	mem_free(status->site_risks.at);
-	mem_free(status->own_health);
-	json_decref(status->other);
-	mem_free(status);
-}
-
-static void own(struct cluster_status *status, void *memory, json_t **other)
-{
-	const struct status_part part = {status->parts, memory, other};
-
-	status->parts = mem_dup(&part, sizeof(part));
+	status->invalid = NULL;
+	return status;
 }
 
 const char *status_keep(struct cluster_status *status, const char *text)
 {
-	json_t *utf8 = admin_text(text);
-	char *copy = mem_printf("%s", json_string_value(utf8));
-
-	json_decref(utf8);
-	own(status, copy, NULL);
-	return copy;
+	return json_string_value(arena_take_json(status->arena, admin_text(text)));
 }
 
 struct status_server *status_add_server(struct cluster_status *status)
 {
-	struct status_server *s = mem_dup(&empty_server, sizeof(*s));
+	struct status_server *s = arena_dup(status->arena, &empty_server, sizeof(*s));
 
-	own(status, s, &s->other);
-	LIST_ADD(&status->servers, s);
+	LIST_APPEND(status->arena, &status->servers, s);
 	return s;
-}
-
-struct status_vote *status_add_vote(struct cluster_status *status)
-{
-	struct status_vote *v = mem_dup(&empty_vote, sizeof(*v));
-
-	own(status, v, &v->other);
-	LIST_ADD(&status->votes, v);
-	return v;
 }
 
 struct status_problem *status_new_problem(struct cluster_status *status)
 {
-	struct status_problem *p = mem_dup(&empty_problem, sizeof(*p));
-
-	own(status, p, &p->other);
-	return p;
+	return arena_dup(status->arena, &empty_problem, sizeof(empty_problem));
 }
 
-struct status_home *status_add_home(struct cluster_status *status)
+uint64_t status_files_alone(const struct cluster_status *status, const char *site)
 {
-	struct status_home *home = mem_dup(&empty_home, sizeof(*home));
+	const struct named_number *files = status ? MAP_FIND(&status->alone_by_site, site) : NULL;
 
-	own(status, home, &home->other);
-	LIST_ADD(&status->homes, home);
-	return home;
+	return files ? files->value : 0;
 }
 
-static struct status_site *find_site(const struct cluster_status *status, const char *name)
+const char *status_narrow_project(const struct cluster_status *status, const char *site)
 {
-	FOR_EACH_IN(site, &status->site_risks)
-		if (strcmp(site->name, name) == 0)
-			return site;
-	return NULL;
-}
+	const struct site_project *narrow = status ? MAP_FIND(&status->narrow_projects, site) : NULL;
 
-struct status_site *status_add_site(struct cluster_status *status, const char *name)
-{
-	struct status_site *site = find_site(status, name);
-
-	if (site)
-		return site;
-	site = mem_dup(&empty_site, sizeof(*site));
-	site->name = status_keep(status, name);
-	own(status, site, NULL);
-	LIST_ADD(&status->site_risks, site);
-	return site;
-}
-
-const struct status_site *status_site(const struct cluster_status *status, const char *name)
-{
-	const struct status_site *site = status ? find_site(status, name) : NULL;
-
-	return site ? site : &empty_site;
-}
-
-bool ids_have(const struct server_ids *ids, uint64_t id)
-{
-	for (unsigned i = 0; i < ids->n; i++)
-		if (ids->at[i] == id)
-			return true;
-	return false;
-}
-
-void certs_free(struct cert_list *certs)
-{
-	FOR_EACH_IN(cert, certs)
-		mem_free(cert);
-	mem_free(certs->at);
+	return narrow ? narrow->project : "";
 }
 
 struct status_server *servers_find(const struct server_list *list, uint64_t id)
@@ -206,6 +100,57 @@ struct server_list status_only(const struct cluster_status *status, uint64_t id)
 	struct server_list list = {0};
 
 	if (s)
-		LIST_ADD(&list, s);
+		LIST_APPEND(status->arena, &list, s);
 	return list;
+}
+
+const char *server_kind_text(const struct status_server *s)
+{
+	return FIELD_TEXT_OF(status_server, s, kind);
+}
+
+const char *server_state_text(const struct status_server *s)
+{
+	return FIELD_TEXT_OF(status_server, s, state);
+}
+
+const char *problem_code_text(const struct status_problem *p)
+{
+	return FIELD_TEXT_OF(status_problem, p, code);
+}
+
+bool problem_is_stall(const struct status_problem *p)
+{
+	return strncmp(problem_code_text(p), "stall-", strlen("stall-")) == 0;
+}
+
+/* --- for parts that are still JSON --- */
+
+json_t *status_section(const struct cluster_status *status, const char *key)
+{
+	return status ? json_object_get(status->other, key) : NULL;
+}
+
+void status_take(struct cluster_status *status, const char *key, json_t *value)
+{
+	(void)json_object_set_new(status->other, key, value);
+}
+
+json_t *servers_to_json(const struct server_list *servers)
+{
+	json_t *array = json_array();
+
+	FOR_EACH_IN(s, servers)
+		(void)json_array_append_new(array, TO_JSON(status_server, s));
+	return array;
+}
+
+struct status_cert cert_from_json(struct arena *a, const json_t *row)
+{
+	struct status_cert cert;
+
+	FROM_JSON(status_cert, a, row, &cert);
+	cert.in_status = json_object_get(row, "server");
+	cert.answers = json_object_get(row, "tls");
+	return cert;
 }

@@ -1,282 +1,268 @@
-/* The cluster's status, as the leader makes it and as `distcloud` judges it. codec.h turns it into JSON on its
- * way from one program to another. Pure.
+/* The cluster's status, as the leader makes it and as `distcloud` judges it. Pure.
  *
- * Each struct comes from a list of X(type, member, key in JSON). `has` says which members are known: an earlier
- * release sends fewer. The others are 0 or "". `other` has the parts without a member, and the JSON that it was
- * read from, so that the keys and names of a later release pass through. A status owns its entries and
- * texts. */
+ * Most of its fields are optional: an earlier release sends fewer, and a project's member gets fewer. */
 #pragma once
 
-#include "common/admin/schema.h"
 #include "common/admin/status/names.h"
 #include "common/admin/status/table.h"
+#include "common/admin/verbs/stats.h"
 
-/* --- names --- */
+#define HEALTH_WELL "healthy"
+#define HEALTH_DEGRADED "degraded: "
 
+/* clang-format off */
 /* What a problem endangers. `distcloud server ok-to-stop` goes by it, also that of earlier releases. */
-enum problem_about {
-	ABOUT_NOTHING, /* it never stands in "problems" */
-	ABOUT_VOTES,   /* the vote of that hint server does not count */
-	ABOUT_DATA,    /* some replicas cannot be used */
-	ABOUT_ACCESS,  /* programs on one access server */
-	ABOUT_SERVER,  /* one of these three, by the kind of the server */
-	ABOUT_SPACE,
-	ABOUT_PLACEMENT, /* it lasts until somebody adds servers or moves files */
-	ABOUT_PROJECT,   /* in the status that a project's member gets */
-};
+#define PROBLEM_ABOUTS(X) \
+	X(ABOUT_VOTES, "votes")         /* the vote of that hint server does not count */ \
+	X(ABOUT_DATA, "data")           /* some replicas cannot be used */ \
+	X(ABOUT_ACCESS, "access")       /* programs on one access server */ \
+	X(ABOUT_SERVER, NULL)           /* one of these three, by the kind of the server */ \
+	X(ABOUT_SPACE, "space") \
+	X(ABOUT_PLACEMENT, "placement") /* it lasts until somebody adds servers or moves files */ \
+	X(ABOUT_PROJECT, "project")     /* in the status that a project's member gets */
+SCHEMA_ENUM(problem_about, ABOUT_NOTHING, PROBLEM_ABOUTS); /* NOTHING never stands in "problems" */
 
-enum problem_code {
-	PROBLEM_UNKNOWN, /* one of a later release */
-#define X(name, code, severity, about, text, remedy) PROBLEM_##name,
-	PROBLEMS(X)
-#undef X
-};
+#define PROBLEM_CONSTANT(name, ...) PROBLEM_##name,
+#define PROBLEM_CODE(name, code, ...) [PROBLEM_##name] = (code),
+#define PROBLEM_CODES(X) PROBLEMS(PROBLEM_CODE)
+enum problem_code { PROBLEM_UNKNOWN, PROBLEMS(PROBLEM_CONSTANT) };
+SCHEMA_NAMES(problem_code, PROBLEM_UNKNOWN, PROBLEM_CODES);
 
 /* --- entries --- */
 
-#define STATUS_IDS_MAX 32
+#define STATUS_SERVER_FIELDS(X) \
+	X(ID, id) \
+	X(ENUM(server_kind), kind) \
+	X(ENUM(server_state), state) \
+	X(TEXT, site) \
+	X(TEXT, addr) \
+	X(TEXT, host, OPTIONAL, DOC("its machine, or empty if that is not known")) \
+	X(TEXT, machine, OPTIONAL, DOC("hint servers lack this and the next five")) \
+	X(NUMBER, session, OPTIONAL) \
+	X(NUMBER, total, OPTIONAL, DOC("0 until the leader has heard it")) \
+	X(NUMBER, free, OPTIONAL) \
+	X(NUMBER, stale_blocks, OPTIONAL) \
+	X(NUMBER, dirty_bytes, OPTIONAL) \
+	X(TEXT, version, OPTIONAL, DOC("status and upgrade have this and the rest of a server that replies")) \
+	X(TEXT, commit, OPTIONAL) \
+	X(NUMBER, level_known, OPTIONAL) \
+	X(FLAG, old_program, OPTIONAL) \
+	X(NUMBER, up_seconds, OPTIONAL) \
+	X(TEXT, site_configured, OPTIONAL) \
+	X(NUMBERS, unreached_hints, OPTIONAL) \
+	X(FLAG, http_any_name, OPTIONAL) \
+	X(OBJECT(stats_tls), tls, OPTIONAL) \
+	X(OBJECT(stats_keeper), keeper, OPTIONAL)
+SCHEMA(status_server, STATUS_SERVER_FIELDS);
+#define server_list status_server_list /* commands also choose servers by such lists */
 
-struct server_ids {
-	unsigned n;
-	server_id_t at[STATUS_IDS_MAX];
-};
+#define STATUS_VOTE_FIELDS(X) \
+	X(ID, id) \
+	X(TEXT, addr) \
+	X(TEXT, site) \
+	X(FLAG, vote) \
+	X(ENUM(hint_goal), goal, DEFAULTED) \
+	X(FLAG, heard) \
+	X(FLAG, full) \
+	X(FLAG, is_new, JSON_KEY("new"), DOC("its directory is new, so it does not vote yet")) \
+	X(FLAG, lags, DEFAULTED) \
+	X(NUMBER, log, OPTIONAL) \
+	X(NUMBER, copy_done, JSON_KEY("copy.done"), OPTIONAL, DOC("bytes, during a transfer of the catalog")) \
+	X(NUMBER, copy_total, JSON_KEY("copy.total"), OPTIONAL, DOC("0 until the leader has written the copy"))
+SCHEMA(status_vote, STATUS_VOTE_FIELDS);
 
-#define STATUS_TYPE_ID server_id_t
-#define STATUS_TYPE_IDS struct server_ids
-#define STATUS_TYPE_NUMBER uint64_t
-#define STATUS_TYPE_FLAG bool
-#define STATUS_TYPE_EXISTS bool /* whether there is such a key; it is never written */
-#define STATUS_TYPE_TEXT const char *
-#define STATUS_TYPE_KIND enum server_kind /* 0: one of a later release */
-#define STATUS_TYPE_STATE enum server_state
-#define STATUS_TYPE_GOAL enum hint_goal
-#define STATUS_TYPE_CODE enum problem_code
-#define STATUS_TYPE_SEVERITY enum severity /* one of a later release counts as an error */
-#define STATUS_TYPE_ABOUT enum problem_about
-#define STATUS_TYPE_CERT enum cert_state
-#define STATUS_TYPE_ALONE enum alone_policy
+#define STATUS_PROBLEM_FIELDS(X) \
+	X(ENUM(problem_code), code, OPTIONAL, DOC("as in reference/problems.md")) \
+	X(ENUM(severity), severity, OPTIONAL) \
+	X(TEXT, text) \
+	X(TEXT, remedy, DEFAULTED) \
+	X(TEXT, culprit, OPTIONAL) \
+	X(ID, server, DEFAULTED, DOC("the culprit, or 0")) \
+	X(FLAG, drill, OPTIONAL, DOC("a drill has caused it")) \
+	X(ENUM(problem_about), about, OPTIONAL, DOC("checks lack this and the rest")) \
+	X(TEXT, host, OPTIONAL) \
+	X(ID, peer, OPTIONAL, DOC("a second server, or 0")) \
+	X(NUMBER, ino, OPTIONAL, DOC("0 if no file is concerned")) \
+	X(TEXT, site, OPTIONAL, DOC("files depend on this site alone"))
+SCHEMA(status_problem, STATUS_PROBLEM_FIELDS);
 
-/* clang-format off */
-#define STATUS_MEMBER(type, member, key) STATUS_TYPE_##type member;
-#define STATUS_PRESENCE(type, member, key) bool member;
-#define STATUS_MEMBERS(FIELDS) \
-	FIELDS(STATUS_MEMBER) \
-	struct { \
-		FIELDS(STATUS_PRESENCE) \
-	} has; \
-	json_t *other
-
-#define STATUS_SET(entry, member, value) ((entry)->has.member = true, (entry)->member = (value))
-
-#define SERVER_FIELDS(X) \
-	X(ID, id, "id") \
-	X(KIND, kind, "kind") \
-	X(STATE, state, "state") \
-	X(TEXT, site, "site") \
-	X(TEXT, addr, "addr") \
-	X(TEXT, host, "host") /* its machine, or "" */ \
-	/* not of hint servers: */ \
-	X(TEXT, machine, "machine") \
-	X(NUMBER, session, "session") \
-	X(NUMBER, total, "total") /* 0 until the leader has heard it */ \
-	X(NUMBER, free, "free") \
-	X(NUMBER, stale_blocks, "stale_blocks") \
-	X(NUMBER, dirty_bytes, "dirty_bytes") \
-	/* what it says of itself: */ \
-	X(TEXT, version, "version") \
-	X(TEXT, commit, "commit") \
-	X(NUMBER, level_known, "level_known") \
-	X(FLAG, old_program, "old_program") \
-	X(NUMBER, up_seconds, "up_seconds") \
-	X(TEXT, site_configured, "site_configured") \
-	X(IDS, unreached_hints, "unreached_hints") \
-	X(FLAG, http_any_name, "http_any_name") \
-	X(EXISTS, keeper, "keeper") \
-	X(NUMBER, crashes, "keeper.crashes") \
-	X(NUMBER, crashed_ms_ago, "keeper.crashed_ms_ago") \
-	X(FLAG, runs_previous, "keeper.runs_previous")
-
-struct status_server {
-	STATUS_MEMBERS(SERVER_FIELDS);
-	bool rebuilding; /* its disk is new, and lacks replicas; see status_take_rebuilding() */
-};
-
-#define VOTE_FIELDS(X) \
-	X(ID, id, "id") \
-	X(TEXT, addr, "addr") \
-	X(TEXT, site, "site") \
-	X(FLAG, vote, "vote") \
-	X(GOAL, goal, "goal") \
-	X(FLAG, heard, "heard") \
-	X(FLAG, full, "full") \
-	X(FLAG, is_new, "new") /* its directory is, and it does not vote yet */ \
-	X(FLAG, lags, "lags") \
-	X(NUMBER, log, "log") \
-	X(NUMBER, copy_done, "copy.done")   /* bytes of the catalog that it has got, if it needs a copy */ \
-	X(NUMBER, copy_total, "copy.total") /* 0 while the copy is made */
-
-struct status_vote {
-	STATUS_MEMBERS(VOTE_FIELDS);
-};
-
-#define PROBLEM_FIELDS(X) \
-	X(CODE, code, "code") \
-	X(SEVERITY, severity, "severity") \
-	X(TEXT, text, "text") \
-	X(TEXT, remedy, "remedy") \
-	X(TEXT, culprit, "culprit") \
-	X(ID, server, "server") \
-	X(FLAG, drill, "drill") /* a drill has caused it */ \
-	/* not in `checks`: */ \
-	X(ABOUT, about, "about") \
-	X(TEXT, host, "host") \
-	X(ID, peer, "peer") \
-	X(NUMBER, ino, "ino") \
-	X(TEXT, site, "site") /* files depend on this site alone */
-
-struct status_problem {
-	STATUS_MEMBERS(PROBLEM_FIELDS);
-};
-
-/* Core servers that confirm commits by intent logs, and the number of their files. */
-#define HOME_FIELDS(X) \
-	X(IDS, servers, "servers") \
-	X(NUMBER, in_use, "in_use") /* their writer is heard */ \
-	X(NUMBER, unrecovered, "unrecovered") \
-	X(TEXT, path, "path") /* of one group */
-
-struct status_home {
-	STATUS_MEMBERS(HOME_FIELDS);
-};
+#define STATUS_HOME_FIELDS(X) \
+	X(NUMBERS, servers, DOC("a set of core servers that confirms commits by intent logs")) \
+	X(NUMBER, in_use, DOC("files whose writer is heard")) \
+	X(NUMBER, unrecovered) \
+	X(TEXT, path, DOC("of one of their groups"))
+SCHEMA(status_home, STATUS_HOME_FIELDS);
 
 /* A certificate in the catalog, beside what is known of its server. */
-#define CERT_FIELDS(X) \
-	X(ID, id, "id") \
-	X(TEXT, kind, "kind") \
-	X(CERT, state, "state") \
-	X(NUMBER, generation, "generation") \
-	X(EXISTS, in_status, "server") \
-	X(STATE, server, "server") \
-	X(FLAG, vote, "vote") \
-	X(EXISTS, answers, "tls") \
-	/* what the server says of its keys: */ \
-	X(NUMBER, generation_in_use, "tls.generation") \
-	X(NUMBER, stored_version, "tls.stored_version") /* of the trust */ \
-	X(NUMBER, clear, "tls.clear")                   /* connections */ \
-	X(NUMBER, outdated, "tls.outdated")             /* those with an earlier certificate */ \
-	X(FLAG, ca_key, "tls.ca_key") \
-	X(TEXT, failure, "tls.failure")
+#define STATUS_CERT_FIELDS(X) \
+	X(ID, id) \
+	X(TEXT, kind) \
+	X(ENUM(cert_state), state) \
+	X(NUMBER, generation, OPTIONAL) \
+	X(LOCAL(bool), in_status) \
+	X(ENUM(server_state), server, OPTIONAL) \
+	X(FLAG, vote, OPTIONAL) \
+	X(LOCAL(bool), answers) \
+	X(NUMBER, generation_in_use, JSON_KEY("tls.generation"), OPTIONAL) \
+	X(NUMBER, stored_version, JSON_KEY("tls.stored_version"), OPTIONAL) /* of the trust */ \
+	X(NUMBER, clear, JSON_KEY("tls.clear"), OPTIONAL)       /* connections */ \
+	X(NUMBER, outdated, JSON_KEY("tls.outdated"), OPTIONAL) /* those with an earlier certificate */ \
+	X(FLAG, ca_key, JSON_KEY("tls.ca_key"), OPTIONAL) \
+	X(TEXT, failure, JSON_KEY("tls.failure"), OPTIONAL)
+SCHEMA(status_cert, STATUS_CERT_FIELDS);
 
-struct status_cert {
-	STATUS_MEMBERS(CERT_FIELDS);
-};
+#define STATUS_SITE_FIELDS(X) X(ID, id) X(TEXT, name)
+SCHEMA(status_site, STATUS_SITE_FIELDS);
 
-/* What depends on one site. */
-struct status_site {
-	const char *name;
-	uint64_t files_alone;
-	const char *narrow_project; /* one that uses it, and has fewer sites than other files; or "" */
-};
+#define SITE_PROJECT_FIELDS(X) X(TEXT, site, MAP_KEY) X(TEXT, project, BARE)
+SCHEMA(site_project, SITE_PROJECT_FIELDS);
 
-/* --- lists --- */
+#define STATUS_REFUSED_FIELDS(X) X(ID, id) X(TEXT, addr) X(TEXT, server_addr, DOC("of the running one"))
+SCHEMA(status_refused, STATUS_REFUSED_FIELDS);
 
-/* These lists are on the heap: mem_free() `at`. If that is NULL, the status has no such list. */
-DEFINE_LIST(server_list, struct status_server);
-DEFINE_LIST(vote_list, const struct status_vote);
-DEFINE_LIST(problem_list, struct status_problem);
-DEFINE_LIST(home_list, struct status_home);
-DEFINE_LIST(cert_list, struct status_cert);
-DEFINE_LIST(site_list, struct status_site);
+#define STATUS_FILE_FIELDS(X) \
+	X(PATH, path, NULLABLE, DOC("null if it has no name")) \
+	X(NUMBER, ino) \
+	X(NUMBER, epoch) \
+	X(FLAG, stale) \
+	X(FLAG, unclean) \
+	X(FLAG, lost) \
+	X(FLAG, alone, DEFAULTED) \
+	X(FLAG, deleted, OPTIONAL, DOC("that is its former path"))
+SCHEMA(status_file, STATUS_FILE_FIELDS);
 
-void *list_grown(void *at, size_t n); /* with NULL behind its n items, and room for one more */
-#define LIST_BEGIN(list) ((list)->at = list_grown((list)->at, (list)->n))
-#define LIST_ADD(list, item) (LIST_BEGIN(list), (list)->at[(list)->n] = (item), (list)->n++)
+#define STATUS_BAD_PAGE_FIELDS(X) \
+	X(ID, server) \
+	X(INLINE(scrub_page), at) \
+	X(TEXT, path, NULLABLE) \
+	X(FLAG, lost, DOC("it is bad on every replica"))
+SCHEMA(status_bad_page, STATUS_BAD_PAGE_FIELDS);
+
+#define REBALANCE_STATES(X) X(REBALANCE_WAITS, "waits") X(REBALANCE_ON, "on") X(REBALANCE_OFF, "off")
+SCHEMA_ENUM(rebalance_state, REBALANCE_UNKNOWN, REBALANCE_STATES);
+
+#define STATUS_MOVES_FIELDS(X) \
+	X(FLAG, counted, DOC("false until the leader has scanned all files since the last change")) \
+	X(NUMBER, files_left, DOC("must leave drained core servers; this includes the next three")) \
+	X(NUMBER, files_stuck, DOC("have no target, or no space there")) \
+	X(NUMBER, files_nameless, DOC("are unlinked, and stay until they are closed")) \
+	X(NUMBER, files_damaged, DEFAULTED, DOC("have gaps since a restore")) \
+	X(NUMBER, files_to_spread) \
+	X(NUMBER, files_to_grow, DEFAULTED, DOC("get copies on further sites, machines or disks")) \
+	X(NUMBER, bytes, DOC("of all of these")) \
+	X(NUMBER, bytes_a_second, DOC("0 while they are stalled")) \
+	X(FLAG, stalled, DEFAULTED) \
+	X(ENUM(rebalance_state), rebalance) \
+	X(NUMBER, rebalance_in, OPTIONAL, DOC("seconds until it starts automatically"))
+SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 
 /* --- the whole --- */
 
-#define CLUSTER_FIELDS(X) \
-	X(TEXT, health, "health") /* "healthy", or "degraded: " and the texts */ \
-	X(ID, leader, "leader") \
-	X(NUMBER, term, "term") \
-	X(NUMBER, commit, "commit") \
-	X(NUMBER, level, "level") \
-	X(NUMBER, margin, "margin") /* how many more voters may fail */ \
-	X(NUMBER, catalog_used, "catalog.used") \
-	X(NUMBER, catalog_bytes, "catalog.total") \
-	X(NUMBER, space_bytes, "space.total") /* for files with all their copies, as df says it */ \
-	X(NUMBER, space_free, "space.free") \
-	X(NUMBER, files, "files.total") \
-	X(NUMBER, inodes, "files.inodes") /* of all types, with the root */ \
-	X(NUMBER, files_stale, "files.stale") \
-	X(NUMBER, files_unclean, "files.unclean") \
-	X(NUMBER, files_lost, "files.lost") \
-	X(NUMBER, files_alone, "files.alone") \
-	X(NUMBER, files_growing, "files.growing") \
-	X(NUMBER, files_crowded, "files.crowded") \
-	X(FLAG, partial, "files.partial") /* files that were not looked at may have further problems */ \
-	X(NUMBER, files_to_move, "moves.files_left") \
-	X(NUMBER, files_stuck, "moves.files_stuck") \
-	X(FLAG, moves_counted, "moves.counted") \
-	X(TEXT, safety, "safety.text") \
-	X(NUMBER, copies, "safety.copies") \
-	X(NUMBER, machines, "safety.machines") \
-	X(NUMBER, sites, "safety.sites") \
-	X(ALONE, alone_policy, "safety.policy.alone") \
-	X(TEXT, verdict, "safety.policy.verdict") \
-	X(NUMBER, local_groups, "durability.groups") \
-	X(NUMBER, local_waiting, "durability.waiting_files") \
-	X(NUMBER, local_behind_ms, "durability.behind_ms") \
-	X(NUMBER, trash_keep_s, "trash.keep_s") /* 0: it is off */ \
-	X(NUMBER, trash_entries, "trash.entries") \
-	X(NUMBER, trash_bytes, "trash.bytes") \
-	X(EXISTS, drill_scheduled, "drill.schedule") \
-	X(EXISTS, drill_running, "drill.running") \
-	X(NUMBER, drill_passed_ms, "drill.passed.time_ms") \
-	X(NUMBER, drill_stall_ms, "drill.passed.stall_ms") \
-	X(NUMBER, drill_recovery_ms, "drill.passed.recovery_ms")
+#define CLUSTER_STATUS_FIELDS(X) \
+	X(TEXT, health, DOC("healthy, or degraded and the texts of the problems")) \
+	X(ID, server, OPTIONAL, DOC("the hint server that has answered")) \
+	X(ID, leader, OPTIONAL) \
+	X(NUMBER, term, OPTIONAL) \
+	X(NUMBER, commit, OPTIONAL) \
+	X(NUMBER, applied, OPTIONAL) \
+	X(NUMBER, map, OPTIONAL) \
+	X(NUMBER, incarnation, OPTIONAL) \
+	X(NUMBER, level, OPTIONAL, DOC("of the cluster")) \
+	X(NUMBER, margin, OPTIONAL, DOC("how many more voters may fail")) \
+	X(LIST(status_problem), checks, OPTIONAL, \
+	  DOC("all problems, warnings and notices, with one entry for a machine or site that is down")) \
+	X(LIST(status_problem), problems, OPTIONAL, \
+	  DOC("those that make the cluster unhealthy, with one entry for each server that is down")) \
+	X(TEXTS, warnings, OPTIONAL) \
+	X(TEXTS, notices, OPTIONAL) \
+	X(LIST(status_vote), votes, OPTIONAL) \
+	X(LIST(status_site), all_sites, JSON_KEY("sites"), OPTIONAL) \
+	X(LIST(status_server), servers, OPTIONAL) \
+	X(LIST(status_refused), refused, OPTIONAL, DOC("servers started with the id of a running one")) \
+	X(NUMBERS, old_programs, OPTIONAL, DOC("servers whose program was replaced since they started")) \
+	X(NUMBERS, rebuilding, OPTIONAL, \
+	  DOC("core servers whose new disks still lack data; all new ones if over 20,000 files await repair")) \
+	X(NUMBER, catalog_used, JSON_KEY("catalog.used"), OPTIONAL) \
+	X(NUMBER, catalog_bytes, JSON_KEY("catalog.total"), OPTIONAL) \
+	X(NUMBER, space_bytes, JSON_KEY("space.total"), OPTIONAL, DOC("for files with all their copies")) \
+	X(NUMBER, space_free, JSON_KEY("space.free"), OPTIONAL) \
+	X(NUMBER, files, JSON_KEY("files.total"), OPTIONAL) \
+	X(NUMBER, inodes, JSON_KEY("files.inodes"), OPTIONAL, DOC("of all types, with the root")) \
+	X(NUMBER, files_leased, JSON_KEY("files.held"), OPTIONAL, DOC("with a write lease")) \
+	X(NUMBER, files_orphaned, JSON_KEY("files.orphans"), OPTIONAL, DOC("deleted but open")) \
+	X(NUMBER, files_stale, JSON_KEY("files.stale"), OPTIONAL) \
+	X(NUMBER, files_unclean, JSON_KEY("files.unclean"), OPTIONAL) \
+	X(NUMBER, files_lost, JSON_KEY("files.lost"), OPTIONAL) \
+	X(NUMBER, files_alone, JSON_KEY("files.alone"), OPTIONAL) \
+	X(NUMBER, files_growing, JSON_KEY("files.growing"), OPTIONAL) \
+	X(NUMBER, files_crowded, JSON_KEY("files.crowded"), OPTIONAL) \
+	X(FLAG, partial, JSON_KEY("files.partial"), OPTIONAL, DOC("unexamined files may have more problems")) \
+	X(LIST(status_file), attention, JSON_KEY("files.attention"), OPTIONAL, DOC("the first 20")) \
+	X(OBJECT(status_moves), moves, OPTIONAL) \
+	X(TEXT, safety, JSON_KEY("safety.text"), OPTIONAL, DOC("the cost of the next failure")) \
+	X(NUMBER, copies, JSON_KEY("safety.copies"), OPTIONAL, DOC("of a new file, as are the next two")) \
+	X(NUMBER, machines, JSON_KEY("safety.machines"), OPTIONAL) \
+	X(NUMBER, sites, JSON_KEY("safety.sites"), OPTIONAL) \
+	X(MAP(named_number), alone_by_site, JSON_KEY("safety.alone"), OPTIONAL, \
+	  DOC("the number of files that depend on each site")) \
+	X(MAP(site_project), narrow_projects, JSON_KEY("safety.narrow_projects"), OPTIONAL, \
+	  DOC("for each site, a project that uses it and has fewer sites than a new file")) \
+	X(ENUM(alone_policy), alone_policy, JSON_KEY("safety.policy.alone"), OPTIONAL) \
+	X(TEXT, verdict, JSON_KEY("safety.policy.verdict"), OPTIONAL) \
+	X(NUMBER, trash_keep_s, JSON_KEY("trash.keep_s"), OPTIONAL, DOC("from level 28 on; 0 if it is off")) \
+	X(NUMBER, trash_entries, JSON_KEY("trash.entries"), OPTIONAL) \
+	X(NUMBER, trash_bytes, JSON_KEY("trash.bytes"), OPTIONAL) \
+	X(NUMBER, local_groups, JSON_KEY("durability.groups"), OPTIONAL) \
+	X(NUMBER, local_waiting, JSON_KEY("durability.waiting_files"), OPTIONAL) \
+	X(NUMBER, local_behind_ms, JSON_KEY("durability.behind_ms"), OPTIONAL) \
+	X(LIST(status_home), homes, JSON_KEY("durability.homes"), OPTIONAL) \
+	X(LIST(status_bad_page), bad_pages, OPTIONAL) \
+	X(LOCAL(json_t *), other) /* the sections without a row */ \
+	X(LOCAL(struct arena *), arena) /* has the status, and gets what is added to it */ \
+	X(LOCAL(bool), healthy) \
+	X(LOCAL(char *), health_buffer) /* of `health`, which grows with each problem */ \
+	X(LOCAL(size_t), health_buffer_bytes)
+SCHEMA(cluster_status, CLUSTER_STATUS_FIELDS);
 /* clang-format on */
 
-struct cluster_status {
-	STATUS_MEMBERS(CLUSTER_FIELDS);
-	bool healthy;
-	struct server_list servers;
-	struct vote_list votes;
-	struct problem_list checks; /* all problems, warnings and notices, as people see them */
-	/* Those that make the cluster unhealthy. There is one for each server that is down, also where `checks`
-	 * has one for its machine. */
-	struct problem_list problems;
-	struct text_list warnings, notices; /* the others, each as one sentence */
-	struct home_list homes;
-	struct site_list site_risks; /* only in a status that was read; see status_site() */
-	struct status_part *parts;
-	char *own_health; /* the memory of `health`, which grows with each problem */
-};
+ADMIN_VERB(status, "status", no_fields, cluster_status, .for_members = true);
 
-struct cluster_status *status_new(void);
-void status_free(struct cluster_status *status); /* NULL: nothing */
+struct cluster_status *status_new(struct arena *a); /* its texts are "", as are those of new entries */
+struct cluster_status *status_from_json(struct arena *a, json_t *o); /* takes over `o`; see `invalid` */
+void status_adopt(struct cluster_status *status, struct arena *a); /* completes one that was decoded there */
+struct status_server *status_add_server(struct cluster_status *status);
+struct status_problem *status_new_problem(struct cluster_status *status); /* it is in no list yet */
 /* A copy in UTF-8, which lives as long as the status. */
 const char *status_keep(struct cluster_status *status, const char *text);
-#define STATUS_SET_TEXT(status, entry, member, text) STATUS_SET(entry, member, status_keep(status, text))
-
-/* These return an empty entry. A problem is in no list yet. */
-struct status_server *status_add_server(struct cluster_status *status);
-struct status_vote *status_add_vote(struct cluster_status *status);
-struct status_problem *status_new_problem(struct cluster_status *status);
-struct status_home *status_add_home(struct cluster_status *status);
-struct status_site *status_add_site(struct cluster_status *status, const char *name); /* or the one it has */
+#define STATUS_SET_TEXT(status, entry, member, text) FIELD_SET(entry, member, status_keep(status, text))
 
 /* NULL: there is none. `status` may be NULL. */
 struct status_server *servers_find(const struct server_list *list, uint64_t id);
 struct status_server *status_find(const struct cluster_status *status, uint64_t id);
 const struct status_vote *status_find_vote(const struct cluster_status *status, uint64_t id);
-/* The same with an empty entry instead of NULL. */
+/* The same with an empty entry, 0 or "" instead of NULL. */
 const struct status_server *status_lookup(const struct cluster_status *status, uint64_t id);
-const struct status_site *status_site(const struct cluster_status *status, const char *name);
+uint64_t status_files_alone(const struct cluster_status *status, const char *site);
+const char *status_narrow_project(const struct cluster_status *status, const char *site);
 /* A list of that server alone, or an empty one. */
 struct server_list status_only(const struct cluster_status *status, uint64_t id);
 
-bool ids_have(const struct server_ids *ids, uint64_t id);
-void certs_free(struct cert_list *certs); /* with its items */
+/* The names as they came, also those of a later release; "" if there was none. */
+const char *server_kind_text(const struct status_server *s);
+const char *server_state_text(const struct status_server *s);
+const char *problem_code_text(const struct status_problem *p);
+bool problem_is_stall(const struct status_problem *p); /* of a repair or move; a later release may have more */
+
+/* --- for parts that are still JSON --- */
+
+json_t *status_section(const struct cluster_status *status, const char *key);
+void status_take(struct cluster_status *status, const char *key, json_t *value);
+json_t *servers_to_json(const struct server_list *servers);
+struct status_cert cert_from_json(struct arena *a, const json_t *row);
+#define intent_state_of(o) intent_state_named(json_string_value(json_object_get(o, "state")))
+#define intent_cause_of(o) intent_cause_named(json_string_value(json_object_get(o, "cause")))
+#define drill_phase_of(o) drill_phase_named(json_string_value(json_object_get(o, "phase")))
+#define drill_result_of(o) drill_result_named(json_string_value(json_object_get(o, "result")))
 
 /* --- the meanings of "up", from the narrowest; none holds for an unknown state --- */
 

@@ -1,7 +1,7 @@
 /* Reads the state of drills. Rebuilds wait for a drill, health/ judges it, and admin/ changes it. */
 #include "hint-server/quorum/jobs/drill_state.h"
 
-#include "common/admin/status/codec.h"
+#include "common/admin/status/status.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/drills.h"
 

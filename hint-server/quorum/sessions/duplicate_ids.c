@@ -10,7 +10,7 @@
  * after its predecessor has ended must not be taken for a copy. All servers connect to all hint servers,
  * so the leader knows of them. A new directory therefore waits up to one session length. */
 #include "common/base/mem.h"
-#include "common/server/admin.h"
+#include "common/admin/verbs/cluster.h"
 #include "common/admin/status/problems.h"
 #include "hint-server/quorum/state.h"
 
@@ -95,19 +95,17 @@ void duplicates_add(struct hint *h, server_id_t server, uint64_t identity, struc
 /* A copy of the leader itself only connects to the other hint servers: they report it. */
 static void tell_leader(struct hint *h, const struct msg_hello *hello)
 {
-	static const char verb[] = "rival";
 	struct msg m = {.type = MSG_TYPE_admin, .src = h->config.server, .dst = hello->server};
-	char addr[ADDR_TEXT_MAX], *text;
-	json_t *args;
+	char addr[ADDR_TEXT_MAX];
+	const struct rival_request request = {.identity = hello->identity, .addr = addr};
+	const char *text;
+	LOCAL_ARENA(a);
 
 	copy_addr(addr, hello->addr);
-	args = json_pack("{s:I, s:s}", "identity", (json_int_t)hello->identity, "addr", addr);
-	text = json_dumps(args, JSON_COMPACT);
-	m.admin.verb = (struct span){(const uint8_t *)verb, sizeof(verb) - 1};
+	text = TO_JSON_TEXT(rival_request, &a, &request, JSON_COMPACT);
+	m.admin.verb = (struct span){(const uint8_t *)verb_rival.name, (uint32_t)strlen(verb_rival.name)};
 	m.admin.json = (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 	(void)h->env->send(h->env, &m);
-	free(text);
-	json_decref(args);
 }
 
 void hint_rival(struct hint *h, const struct msg_hello *hello)
@@ -286,21 +284,17 @@ bool hint_owns(struct hint *h, server_id_t server, uint64_t identity)
 
 static void add_refused(struct hint *h, struct cluster_status *status)
 {
-	json_t *list = json_array();
 	struct catalog_refused r = {0};
 	struct catalog_server s;
 
 	while (catalog_refused_next(h->catalog, &r)) {
-		json_t *o = json_object();
 		const char *own = address_of(h, r.server, &s);
 
-		admin_put(o, "id", r.server);
-		admin_put_text(o, "addr", r.addr);
-		admin_put_text(o, "server_addr", own);
-		(void)json_array_append_new(list, o);
+		LIST_NEW(status->arena, &status->refused, .id = r.server, .addr = status_keep(status, r.addr),
+		         .server_addr = status_keep(status, own));
 		PROBLEM_ADD(status, DUPLICATE_ID, .server = r.server, .name = r.addr, .other = own);
 	}
-	(void)json_object_set_new(status->other, "refused", list);
+	status->has.refused = true;
 }
 
 /* The copy has been set up anew. */

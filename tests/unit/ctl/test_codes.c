@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "cli/commands/commands.h"
+#include "common/admin/verbs/server_files.h"
+#include "common/admin/verbs/why.h"
 
 extern const struct command command_why, command_file_recover;
 
@@ -45,9 +47,37 @@ void ask_pause(struct ask *a, nsec_t time)
 	(void)time;
 }
 
+static bool has_any_key(const struct schema *s, const json_t *o)
+{
+	for (const struct schema_field *f = s->fields; f < s->fields + s->n; f++)
+		if (json_object_get(o, f->key ? f->key : f->member))
+			return true;
+	return false;
+}
+
+/* The tests name only the keys that matter. The others that a server always writes are added empty. */
+static void complete(const struct schema *s, json_t *o)
+{
+	LOCAL_ARENA(a);
+
+	for (const struct schema_field *f = s->fields; o && f < s->fields + s->n; f++) {
+		json_t *value = json_object_get(o, f->key ? f->key : f->member);
+
+		if (f->type == FIELD_INLINE && has_any_key(f->schema(), o))
+			complete(f->schema(), o);
+		if (f->type == FIELD_OBJECT)
+			complete(f->schema(), value);
+		for (size_t i = 0; f->type == FIELD_LIST && i < json_array_size(value); i++)
+			complete(f->schema(), json_array_get(value, i));
+	}
+	json_object_update_missing_new(o, schema_encode(s, arena_alloc(&a, s->bytes), true));
+}
+
 int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const char *verb, json_t *args,
         nsec_t timeout, json_t **reply)
 {
+	static const struct admin_verb *const verbs[] = {
+		&verb_why, &verb_waits, &verb_access_file, &verb_file_show, &verb_recover, &verb_scrub_report};
 	const char *text = dst != SERVER_LEADER ? access_server : leader;
 
 	(void)a;
@@ -56,9 +86,13 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 	(void)args;
 	(void)timeout;
 	if (strcmp(verb, "status") == 0)
-		text = "{\"servers\": [{\"id\": 19, \"kind\": \"access\", \"state\": \"up\"}]}";
+		text = "{\"health\": \"healthy\", \"servers\": [{\"id\": 19, \"kind\": \"access\", "
+		       "\"state\": \"up\", \"site\": \"\", \"addr\": \"\"}]}";
 	*reply = json_loads(text, 0, NULL);
 	cr_assert_not_null(*reply, "%s", text);
+	for (unsigned i = 0; i < ARRAY_LEN(verbs); i++)
+		if (strcmp(verb, verbs[i]->name) == 0)
+			complete(verbs[i]->reply(), *reply);
 	return 0;
 }
 
@@ -114,16 +148,15 @@ static const char *health_with(const char *sites, const char *block)
 	struct ctl c = {.config = &config, .timeout = NSEC_SEC};
 	json_t *answer = json_pack("{s:s, s:[], s:[{s:i, s:s}, {s:i, s:s}]}", "health", "healthy", "problems",
 	                           "servers", "id", 18, "kind", "core", "id", 19, "kind", "core");
-	struct cluster_status *status = status_from_json(answer);
+	struct cluster_status *status = status_from_json(ctl_arena(), answer);
 
 	snprintf(file, sizeof(file), "{\"path\": \"/f\", \"block_bytes\": 65536, \"sites\": [%s]}", sites);
 	snprintf(report, sizeof(report), "{\"bad\": [{\"ino\": 2, \"block\": %s, \"page\": 1}]}", block);
 	leader = file;
 	access_server = report;
 	ctl_add_bad_pages(&c, status, 0);
-	cr_assert_eq(json_array_size(status_section(status, "bad_pages")), 2);
+	cr_assert_eq(status->bad_pages.n, 2);
 	snprintf(health, sizeof(health), "%s", status->health);
-	status_free(status);
 	return health;
 }
 
@@ -137,7 +170,7 @@ Test(codes, a_bad_page_is_lost_only_if_no_replica_is_left)
 
 Test(codes, file_recover_tells_whether_it_waits)
 {
-	leader = "{\"path\": \"/f\", \"ino\": 2}";
+	leader = "{\"path\": \"/f\", \"ino\": 2, \"replicas\": [{\"state\": \"out of reach\"}], \"older\": []}";
 	ends_with(CTL_DEGRADED, &command_file_recover, false);
 	ends_with(CTL_OK, &command_file_recover, true);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"refused\": \"nothing of it is lost\"}";

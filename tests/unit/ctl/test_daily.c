@@ -24,7 +24,8 @@ static struct cluster_status *status_of(const char *const *lines, unsigned machi
 		if (kind[0] == 'h')
 			json_array_append_new(votes, json_pack("{s:i, s:b}", "id", id, "vote", true));
 	}
-	return status_from_json(json_pack("{s:o, s:o, s:[], s:{s:i, s:i}}", "servers", servers, "votes", votes,
+	return status_from_json(ctl_arena(),
+	                        json_pack("{s:o, s:o, s:[], s:{s:i, s:i}}", "servers", servers, "votes", votes,
 	                                  "problems", "safety", "copies", 3, "machines", (int)machines));
 }
 
@@ -44,9 +45,6 @@ static const char *called(const char *const *lines, const char *name)
 			                        : i ? "|"
 			                            : "",
 			                        found.at[i]->servers.at[k]->id);
-	mem_free(found.at);
-	machines_free(&all);
-	status_free(status);
 	return text;
 }
 
@@ -101,12 +99,10 @@ static bool may_stop(const char *const *lines, unsigned machines, unsigned which
 
 	for (size_t i = 0; i < status->servers.n; i++)
 		if (which >> i & 1)
-			LIST_ADD(&stopped, status->servers.at[i]);
+			LIST_APPEND(ctl_arena(), &stopped, status->servers.at[i]);
 	ok = ctl_may_stop_all(status, &stopped, &why);
 	cr_assert_not_null(strstr(why, words), "%s", why);
 	mem_free(why);
-	mem_free(stopped.at);
-	status_free(status);
 	return ok;
 }
 
@@ -143,10 +139,10 @@ Test(may_stop, servers_are_judged_together)
 
 static void add_problem(struct cluster_status *status, const char *code, int server)
 {
-	json_t *one = json_pack("[{s:s, s:s, s:s, s:i}]", "code", code, "text", code, "about",
+	json_t *one = json_pack("{s:s, s:s, s:s, s:i}", "code", code, "text", code, "about",
 	                        strcmp(code, "disk-hangs") == 0 ? "server" : "data", "server", server);
 
-	status_take_problems(status, &status->problems, one);
+	FROM_JSON(status_problem, status->arena, one, LIST_NEW(status->arena, &status->problems, 0));
 	json_decref(one);
 }
 
@@ -189,7 +185,6 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	keep_problems(status, 2);
 	add_problem(status, "core-full", 21);
 	cr_assert_not(core_may_stop(status, 21), "it only waits for room");
-	status_free(status);
 }
 
 #define HEAD                                                                                                   \

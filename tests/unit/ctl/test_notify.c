@@ -67,11 +67,11 @@ static json_t *leaders_answer(void)
 
 static struct cluster_status *leaders_status(void)
 {
-	struct cluster_status *status = status_new();
+	struct cluster_status *status = status_new(ctl_arena());
 
 	problems_begin(status);
 	for (unsigned i = 0; i < w.problems; i++)
-		LIST_ADD(&status->checks, problem_check(status, &w.problem[i]));
+		LIST_APPEND(ctl_arena(), &status->checks, problem_check(status, &w.problem[i]));
 	FOR_EACH_IN(p, &status->checks)
 		p->drill = w.by_drill;
 	if (w.drill)
@@ -121,7 +121,6 @@ static void look(unsigned i)
 	}
 	json_decref(due);
 	json_decref(cluster);
-	status_free(status);
 }
 
 /* The last in turn looks first, which is the worst order. */

@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "hint-server/monitor/summary.h"
 
+static struct arena arena;
 static struct cluster_status *status;
 
 static void add_server(server_id_t id, enum server_kind kind, const char *site, const char *host,
@@ -11,16 +12,16 @@ static void add_server(server_id_t id, enum server_kind kind, const char *site, 
 {
 	struct status_server *s = status_add_server(status);
 
-	STATUS_SET(s, id, id);
-	STATUS_SET(s, kind, kind);
-	STATUS_SET(s, site, site);
-	STATUS_SET(s, host, host);
-	STATUS_SET(s, state, state);
+	FIELD_SET(s, id, id);
+	FIELD_SET(s, kind, kind);
+	FIELD_SET(s, site, site);
+	FIELD_SET(s, host, host);
+	FIELD_SET(s, state, state);
 }
 
 static void begin(void)
 {
-	status = status_new();
+	status = status_new(&arena);
 	problems_begin(status);
 	add_server(11, SERVER_CORE, "north", "alpha", SERVER_LAPSED);
 	add_server(12, SERVER_CORE, "north", "alpha", SERVER_DRAINED);
@@ -32,7 +33,7 @@ static void begin(void)
 
 static void end(void)
 {
-	status_free(status);
+	arena_free(&arena);
 }
 
 TestSuite(problems, .init = begin, .fini = end);
@@ -138,10 +139,10 @@ Test(problems, keep_their_words_and_alert_until_the_upgrade_is_finished)
 static struct cluster_status *passed_through(const char *text)
 {
 	json_t *sent = json_loads(text, 0, NULL), *again;
-	struct cluster_status *read = status_from_json(json_deep_copy(sent));
+	struct cluster_status *read = status_from_json(&arena, json_deep_copy(sent));
 
-	cr_assert_not_null(read, "%s", text);
-	again = status_to_json(read);
+	cr_assert_not_null(sent, "%s", text);
+	again = TO_JSON(cluster_status, read);
 	cr_assert(json_equal(sent, again), "%s", text);
 	json_decref(again);
 	json_decref(sent);
@@ -163,7 +164,6 @@ Test(problems, names_of_a_later_release_pass_through_and_are_not_up)
 	cr_assert(!server_runs(s) && !state_is_not_missed(s->state));
 	cr_assert_str_eq(server_state_text(s), "upset");
 	cr_assert(p->code == PROBLEM_UNKNOWN && p->severity == SEVERITY_ERROR && problem_is_stall(p));
-	status_free(later);
 }
 
 Test(problems, values_of_another_type_pass_through)
@@ -175,5 +175,5 @@ Test(problems, values_of_another_type_pass_through)
 	};
 
 	for (unsigned i = 0; i < ARRAY_LEN(texts); i++)
-		status_free(passed_through(texts[i]));
+		passed_through(texts[i]);
 }

@@ -51,10 +51,10 @@ struct node *unattended_leader(struct unattended *u)
 {
 	for (const nsec_t until = u->c->w.now + AWAIT_MAX;; unattended_pass(u, LOOK_EVERY)) {
 		struct node *leader = stage_leader(u->c);
-		struct cluster_status *status = leader ? hint_brief_status(leader->hint) : NULL;
+		LOCAL_ARENA(a);
+		struct cluster_status *status = leader ? hint_brief_status(leader->hint, &a) : NULL;
 		const bool ready = status != NULL;
 
-		status_free(status);
 		if (ready)
 			return leader;
 		must(u->c, u->c->w.now < until, "a leader");
@@ -98,7 +98,8 @@ void unattended_await(struct unattended *u, server_id_t core, unsigned mask, uns
 
 void unattended_says(struct unattended *u, enum problem_code code, server_id_t core, const char *words)
 {
-	struct cluster_status *status = hint_brief_status(unattended_leader(u)->hint);
+	LOCAL_ARENA(a);
+	struct cluster_status *status = hint_brief_status(unattended_leader(u)->hint, &a);
 	const char *other = "nothing of it";
 	bool found = false;
 
@@ -108,7 +109,6 @@ void unattended_says(struct unattended *u, enum problem_code code, server_id_t c
 	}
 	if (!found)
 		world_fail(&u->c->w, "rebuild: the status does not say \"%s\", but %s", words, other);
-	status_free(status);
 	stage_stop_if_failed(u->c);
 }
 

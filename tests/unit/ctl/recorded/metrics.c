@@ -38,13 +38,13 @@ static void show(const struct cluster_status *status, unsigned level)
 int main(void)
 {
 	json_t *answers = json_load_file(getenv("ANSWERS"), 0, NULL);
+	LOCAL_ARENA(a);
 	struct cluster_status *status =
-		status_from_json(json_incref(json_object_get(answers, "leader status")));
+		status_from_json(&a, json_incref(json_object_get(answers, "leader status")));
 
-	CHECK(status);
+	CHECK(!status->invalid);
 	show(status, LEVEL_PROBLEMS - 1);
 	show(status, LEVEL_PROBLEMS);
-	status_free(status);
 	json_decref(answers);
 	return 0;
 }
