@@ -9,4 +9,12 @@ if(TARGET dc_ctl)
 	dc_executable(recorded_metrics recorded/metrics.c LIBS dc_web)
 	dc_test(recorded_status COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recorded/compare.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS unit check quick SECONDS 5)
+	dc_executable(transcript_distcloud recorded/transcripts/transcript.c ${PROJECT_SOURCE_DIR}/cli/main.c LIBS dc_ctl)
+	foreach(name ask ask_connect ask_connected ask_pause clock_boottime clock_wall geteuid gethostname getrandom setmntent)
+		target_link_options(transcript_distcloud PRIVATE LINKER:--wrap=${name})
+	endforeach()
+	foreach(part commands backups mail)
+		dc_test(recorded_${part} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recorded/transcripts/compare.py
+			${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${part} LABELS unit check SECONDS 10)
+	endforeach()
 endif()
