@@ -120,7 +120,7 @@ void access_asked_by_leaver(struct access *a, const struct msg *m);
 /* --- admin.c --- */
 #define ACCESS_VERBS 6
 extern const struct admin_handler access_verbs[ACCESS_VERBS];
-void access_stats(struct server *s, json_t *o);
+void access_stats(struct server *s, struct arena *arena, struct server_stats *out);
 
 /* --- admin_local.c --- */
 json_t *access_run_local_files(void *ctx, const json_t *args, enum status *status);

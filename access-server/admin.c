@@ -12,69 +12,55 @@
 #include <stdio.h>
 
 #include "access-server/volume/wait.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 
 #define OPEN_FILES_NAMED 100
 #define OPEN_PATHS_BYTES (16u << 10) /* of all paths in one answer */
 
-static json_t *volume_json(struct access *a)
+static void count_volume(struct access *a, struct arena *arena, struct named_number_list *out)
 {
 	struct vol_stats v;
-	json_t *o = json_object();
 
 	vol_get_stats(a->volume, &v);
-	admin_put(o, "files", v.files);
-	admin_put(o, "buffered_bytes", v.buffered_bytes);
-	admin_put(o, "stale_blocks", v.stale_blocks);
-	admin_put(o, "repairs", v.repairs);
-	admin_put(o, "recoveries", v.recoveries);
-	admin_put(o, "hedged", v.hedged);
-	admin_put(o, "lost_handles", v.lost_handles);
-	admin_put(o, "lost_pages", v.lost_pages);
-	admin_put(o, "writes", v.writes);
-	admin_put(o, "reads", v.reads);
-	admin_put(o, "read_ahead_bytes", v.read_ahead);
-	admin_put(o, "read_ahead_unused_bytes", v.read_ahead_unused);
-	admin_put(o, "version_lists", v.version_lists);
-	admin_put(o, "flushes", v.flushes);
-	admin_put(o, "logged", v.logged);
-	return o;
+	STATS_ADD(arena, out, "files", v.files);
+	STATS_ADD(arena, out, "buffered_bytes", v.buffered_bytes);
+	STATS_ADD(arena, out, "stale_blocks", v.stale_blocks);
+	STATS_ADD(arena, out, "repairs", v.repairs);
+	STATS_ADD(arena, out, "recoveries", v.recoveries);
+	STATS_ADD(arena, out, "hedged", v.hedged);
+	STATS_ADD(arena, out, "lost_handles", v.lost_handles);
+	STATS_ADD(arena, out, "lost_pages", v.lost_pages);
+	STATS_ADD(arena, out, "writes", v.writes);
+	STATS_ADD(arena, out, "reads", v.reads);
+	STATS_ADD(arena, out, "read_ahead_bytes", v.read_ahead);
+	STATS_ADD(arena, out, "read_ahead_unused_bytes", v.read_ahead_unused);
+	STATS_ADD(arena, out, "version_lists", v.version_lists);
+	STATS_ADD(arena, out, "flushes", v.flushes);
+	STATS_ADD(arena, out, "logged", v.logged);
 }
 
-static json_t *front_json(const struct started_front *f)
+static struct stats_keeper count_keeper(const struct keeper_word *w)
 {
-	json_t *o = json_object();
+	struct stats_keeper k = {.restarts = w->restarts, .crashes = w->crashes,
+	                         .runs_previous = w->flags & KEEPER_REFUSED};
 
-	if (f->row->connections)
-		admin_put(o, "connections", f->row->connections(f->self));
-	if (f->row->report)
-		f->row->report(f->self, o);
-	return o;
-}
-
-static json_t *keeper_json(const struct keeper_word *w)
-{
-	json_t *o = json_object();
-
-	admin_put(o, "restarts", w->restarts);
-	admin_put(o, "crashes", w->crashes);
 	if (w->crashed_at)
-		admin_put(o, "crashed_ms_ago", (uint64_t)((clock_boottime() - w->crashed_at) / NSEC_MSEC));
-	admin_put_bool(o, "runs_previous", w->flags & KEEPER_REFUSED);
-	return o;
+		FIELD_SET(&k, crashed_ms_ago, (uint64_t)((clock_boottime() - w->crashed_at) / NSEC_MSEC));
+	return k;
 }
 
-void access_stats(struct server *s, json_t *o)
+void access_stats(struct server *s, struct arena *arena, struct server_stats *out)
 {
 	struct access *a = (struct access *)s;
 	const struct map *map = vol_map(a->volume);
 
-	json_object_set_new(o, "volume", volume_json(a));
-	FOR_EACH_FRONT(a, f, name)
-		json_object_set_new(o, f->row->name, front_json(f));
+	count_volume(a, arena, &out->volume);
+	FOR_EACH_FRONT(a, f, report)
+		f->row->report(f->self, out);
 	if (a->kept.socket >= 0)
-		json_object_set_new(o, "keeper", keeper_json(&a->kept.word));
-	admin_put(o, "map", map ? map->version : 0);
+		FIELD_SET(out, keeper, count_keeper(&a->kept.word));
+	FIELD_SET(out, map, map ? map->version : 0);
 }
 
 /* "lost": {"ms_ago", "epoch", "by": server id or 0, "why", "handles": not closed yet}; absent without a
@@ -193,7 +179,7 @@ static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status
 }
 
 const struct admin_handler access_verbs[ACCESS_VERBS] = {
-	UNTYPED_HANDLER("stats", server_run_stats, 0),
+	ADMIN_HANDLER(stats, server_run_stats),
 	UNTYPED_HANDLER("file", run_file, 0),
 	UNTYPED_HANDLER("waits", access_run_waits, 0),
 	UNTYPED_HANDLER("open-files", run_open_files, 0),

@@ -58,8 +58,8 @@ struct front_end {
 
 	/* --- reports --- */
 
-	/* Adds counters to its section, with admin_put(). */
-	void (*report)(void *self, json_t *section);
+	/* Fills in its section of common/admin/verbs/stats.h, which includes its connections(). */
+	void (*report)(void *self, struct server_stats *out);
 	/* How many clients are connected. `distcloud leave` refuses while there are any. */
 	uint64_t (*connections)(void *self);
 	/* Whether the client with this address (vol_req.client) is connected and responds. */

@@ -1,17 +1,7 @@
-/* What `distcloud` may ask a core server, by a verb, answered as JSON:
- *
- *   stats         counters: what every server has, what this one did, its space and scrub
- *   space         bytes: total, free, granted, reserve
- *   grow          {"start": true} makes the store large -> its size now and then, and whether that is "done"
- *   scrub         starts a full pass over the checksums
- *   scrub-stop    ends the present one
- *   scrub-report  how far it is, and the pages that wait for repair
- *   file          {"ino": N, "from": BLOCK}: what this server holds of the file. Where that is many blocks it
- *                 counts some, and "next" is the one to go on from
- *   drill-wake    starts this machine's part of a drill
- *   inventory     {"bytes": a question of common/wire/inventory.h} -> {"bytes"}, {"again"} or {"busy"} */
+/* What `distcloud` may ask a core server. The verbs are declared in common/admin/verbs. */
 #include "core-server/core.h"
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -20,82 +10,64 @@
 #define BAD_SHOWN_MAX 64
 #define FILE_COUNT_MAX 4096 /* takes some milliseconds, in which nothing else is served */
 
-static json_t *space_json(struct core *c)
+static struct core_space space_of(struct core *c)
 {
 	struct store_space s;
-	json_t *o = json_object();
 
 	store_get_space(c->store, &s);
-	admin_put(o, "total", s.total);
-	admin_put(o, "free", s.free + s.coming);
-	admin_put(o, "granted", s.granted);
-	admin_put(o, "reserve", s.reserve);
-	return o;
+	return (struct core_space){.total = s.total, .free = s.free + s.coming, .granted = s.granted,
+	                           .reserve = s.reserve};
 }
 
-static json_t *scrub_json(struct core *c)
+static void describe_scrub(struct core *c, struct arena *a, struct scrub_reply *out)
 {
 	struct replica_bad bad[BAD_SHOWN_MAX];
 	struct replica_stats stats;
 	struct report_scrub scrub;
 	unsigned n = replica_get_bad(c->replica, bad, BAD_SHOWN_MAX);
-	json_t *o = json_object(), *list = json_array();
 
 	replica_get_stats(c->replica, &stats);
-	for (unsigned i = 0; i < MIN(n, (unsigned)BAD_SHOWN_MAX); i++) {
-		json_t *b = json_object();
-
-		admin_put(b, "ino", bad[i].file);
-		admin_put(b, "block", bad[i].block);
-		admin_put(b, "page", bad[i].page);
-		json_array_append_new(list, b);
-	}
-	admin_put_bool(o, "running", replica_scrubbing(c->replica));
 	replica_scrub_report(c->replica, &scrub);
-	admin_put(o, "completed_ms", scrub.completed_ms);
+	*out = (struct scrub_reply){
+		.running = replica_scrubbing(c->replica), .overdue = scrub.overdue, .stalled = scrub.stalled,
+		.completed_ms = scrub.completed_ms,
+		.bytes_scrubbed = scrub.bytes, .blocks_scrubbed = stats.scrubbed,
+		.bad_pages_found = stats.bad_pages, .repaired = stats.repaired, .bad_pages_now = n,
+	};
 	if (scrub.scheduled)
-		admin_put(o, "next_in_s", DIV_UP((uint64_t)scrub.next_ms, 1000));
-	admin_put_bool(o, "overdue", scrub.overdue);
-	admin_put_bool(o, "stalled", scrub.stalled);
-	admin_put(o, "bytes_scrubbed", scrub.bytes);
-	admin_put(o, "blocks_scrubbed", stats.scrubbed);
-	admin_put(o, "bad_pages_found", stats.bad_pages);
-	admin_put(o, "repaired", stats.repaired);
-	admin_put(o, "bad_pages_now", n);
-	json_object_set_new(o, "bad", list);
-	return o;
+		FIELD_SET(out, next_in_s, DIV_UP((uint64_t)scrub.next_ms, 1000));
+	for (unsigned i = 0; i < MIN(n, (unsigned)BAD_SHOWN_MAX); i++)
+		LIST_NEW(a, &out->bad, .ino = bad[i].file, .block = bad[i].block, .page = bad[i].page);
 }
 
-static json_t *replica_json(struct core *c)
+static void count_replica(struct core *c, struct arena *a, struct named_number_list *out)
 {
 	struct replica_stats s;
-	json_t *o = json_object();
 
 	replica_get_stats(c->replica, &s);
-	admin_put(o, "writes", s.writes);
-	admin_put(o, "reads", s.reads);
-	admin_put(o, "installs", s.installs);
-	admin_put(o, "seals", s.seals);
-	admin_put(o, "refused", s.refused);
-	admin_put(o, "malformed", s.malformed);
-	admin_put(o, "files_deleted", s.files_deleted);
-	admin_put(o, "blocks_dropped", s.blocks_dropped);
-	return o;
+	STATS_ADD(a, out, "writes", s.writes);
+	STATS_ADD(a, out, "reads", s.reads);
+	STATS_ADD(a, out, "installs", s.installs);
+	STATS_ADD(a, out, "seals", s.seals);
+	STATS_ADD(a, out, "refused", s.refused);
+	STATS_ADD(a, out, "malformed", s.malformed);
+	STATS_ADD(a, out, "files_deleted", s.files_deleted);
+	STATS_ADD(a, out, "blocks_dropped", s.blocks_dropped);
 }
 
-void core_stats(struct server *s, json_t *o)
+void core_stats(struct server *s, struct arena *arena, struct server_stats *out)
 {
 	struct core *c = (struct core *)s;
 
-	json_object_set_new(o, "replica", replica_json(c));
-	json_object_set_new(o, "space", space_json(c));
-	json_object_set_new(o, "scrub", scrub_json(c));
-	admin_put(o, "capacity_limit", store_capacity_limit(c->store));
-	admin_put(o, "start", store_start_counter(c->store));
-	admin_put(o, "journal", store_journal_position(c->store));
-	admin_put(o, "damaged_blocks", store_damaged(c->store));
-	if (s->config.data_directory[0])
-		json_object_set_new(o, "data_directory", admin_path(s->config.data_directory));
+	count_replica(c, arena, &out->replica);
+	describe_scrub(c, arena, &out->scrub);
+	out->has.scrub = true;
+	FIELD_SET(out, space, space_of(c));
+	FIELD_SET(out, capacity_limit, store_capacity_limit(c->store));
+	FIELD_SET(out, start, store_start_counter(c->store));
+	FIELD_SET(out, journal, store_journal_position(c->store));
+	FIELD_SET(out, damaged_blocks, store_damaged(c->store));
+	out->data_directory = s->config.data_directory;
 }
 
 static void report_bad_pages(struct core *c, struct server_report *r)
@@ -166,25 +138,24 @@ static json_t *file_json(struct core *c, const json_t *args)
 	return o;
 }
 
-static json_t *run_space(void *ctx, const json_t *args, enum status *status)
+static bool run_space(struct admin_call *call, const struct no_fields *in UNUSED, struct core_space *out)
 {
-	(void)args, (void)status;
-	return space_json(ctx);
+	*out = space_of(call->ctx);
+	return true;
 }
 
-static json_t *run_grow(void *ctx, const json_t *args, enum status *status)
+static bool run_grow(struct admin_call *call, const struct grow_request *in, struct grow_reply *out)
 {
-	struct core *c = ctx;
-	json_t *o = space_json(c);
+	struct core *c = call->ctx;
 
-	(void)status;
-	if (json_is_true(json_object_get(args, "start")))
+	out->space = space_of(c);
+	if (in->start)
 		store_make_large(c->store);
-	admin_put(o, "total_grown", store_total_if_large(c->store));
-	admin_put(o, "capacity", c->server.config.capacity);
-	admin_put_bool(o, "large", c->large);
-	admin_put_bool(o, "done", c->large && !session_registers_again(c->server.session));
-	return o;
+	out->total_grown = store_total_if_large(c->store);
+	out->capacity = c->server.config.capacity;
+	out->large = c->large;
+	out->done = c->large && !session_registers_again(c->server.session);
+	return true;
 }
 
 /* For `distcloud disk list`. A server that has a file of its own may have no name. */
@@ -203,27 +174,28 @@ static json_t *run_place(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-static json_t *run_scrub(void *ctx, const json_t *args, enum status *status)
+static bool run_scrub(struct admin_call *call, const struct no_fields *in UNUSED, struct scrub_reply *out)
 {
-	(void)args, (void)status;
-	replica_scrub(((struct core *)ctx)->replica);
-	return scrub_json(ctx);
+	replica_scrub(((struct core *)call->ctx)->replica);
+	describe_scrub(call->ctx, call->arena, out);
+	return true;
 }
 
-static json_t *run_scrub_stop(void *ctx, const json_t *args, enum status *status)
+static bool run_scrub_stop(struct admin_call *call, const struct no_fields *in UNUSED,
+                           struct scrub_stop_reply *out)
 {
-	struct core *c = ctx;
-	const bool running = replica_scrubbing(c->replica);
+	struct core *c = call->ctx;
 
-	(void)args, (void)status;
+	out->stopped = replica_scrubbing(c->replica);
 	replica_scrub_stop(c->replica);
-	return json_pack("{s:b}", "stopped", running);
+	return true;
 }
 
-static json_t *run_scrub_report(void *ctx, const json_t *args, enum status *status)
+static bool run_scrub_report(struct admin_call *call, const struct no_fields *in UNUSED,
+                             struct scrub_reply *out)
 {
-	(void)args, (void)status;
-	return scrub_json(ctx);
+	describe_scrub(call->ctx, call->arena, out);
+	return true;
 }
 
 static json_t *run_file(void *ctx, const json_t *args, enum status *status)
@@ -258,14 +230,14 @@ static json_t *run_inventory(void *ctx, const json_t *args, enum status *status)
 }
 
 const struct admin_handler core_verbs[CORE_VERBS] = {
-	UNTYPED_HANDLER("stats", server_run_stats, 0),
-	UNTYPED_HANDLER("space", run_space, 0),
+	ADMIN_HANDLER(stats, server_run_stats),
+	ADMIN_HANDLER(space, run_space),
 	UNTYPED_HANDLER("place", run_place, 0),
-	UNTYPED_HANDLER("scrub", run_scrub, 0),
-	UNTYPED_HANDLER("scrub-report", run_scrub_report, 0),
+	ADMIN_HANDLER(scrub, run_scrub),
+	ADMIN_HANDLER(scrub_report, run_scrub_report),
 	UNTYPED_HANDLER("file", run_file, 0),
 	UNTYPED_HANDLER("inventory", run_inventory, 0),
-	UNTYPED_HANDLER("scrub-stop", run_scrub_stop, 0),
+	ADMIN_HANDLER(scrub_stop, run_scrub_stop),
 	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
-	UNTYPED_HANDLER("grow", run_grow, LEVEL_LARGE_STORES),
+	ADMIN_HANDLER(grow, run_grow),
 };

@@ -84,5 +84,5 @@ bool core_large_step(struct core *c); /* false: the replica has to wait for the 
 /* --- admin.c --- */
 #define CORE_VERBS 10
 extern const struct admin_handler core_verbs[CORE_VERBS];
-void core_stats(struct server *s, json_t *o);
+void core_stats(struct server *s, struct arena *arena, struct server_stats *out);
 void core_report(struct server *s, struct server_report *r);

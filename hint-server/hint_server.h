@@ -40,10 +40,10 @@ struct hint_server {
 MUST_CHECK int hint_server_format(struct server *s, char *why, size_t why_size);
 MUST_CHECK int hint_server_start(struct server *s, char *why, size_t why_size);
 nsec_t hint_server_tick(struct server *s, nsec_t now);
-void hint_server_stats(struct server *s, json_t *o);
+void hint_server_stats(struct server *s, struct arena *arena, struct server_stats *out);
 void hint_server_report(struct server *s, struct server_report *r);
-json_t *hint_server_run_overview(void *ctx, const json_t *args, enum status *status);
-json_t *hint_server_run_incidents(void *ctx, const json_t *args, enum status *status);
+overview_handler hint_server_run_overview;
+incidents_handler hint_server_run_incidents;
 bool hint_server_retire(struct server *s);
 void hint_server_stop(struct server *s);
 void hint_server_close(struct server *s);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/log.h"
 #include "common/disk/disk_uring.h"
 #include "common/server/heap_sys.h"
@@ -230,23 +231,20 @@ int hint_server_start(struct server *s, char *why, size_t why_size)
 	return 0;
 }
 
-void hint_server_stats(struct server *s, json_t *o)
+void hint_server_stats(struct server *s, struct arena *arena UNUSED, struct server_stats *out)
 {
 	struct hint_server *h = (struct hint_server *)s;
 	struct hint_status status;
-	json_t *v = json_object();
 
 	hint_get_status(h->hint, &status);
-	admin_put_bool(v, "leads", status.leader);
-	admin_put(v, "leader", status.leader_id);
-	admin_put(v, "term", status.term);
-	admin_put(v, "commit", status.commit);
-	admin_put(v, "applied", status.applied);
-	admin_put(v, "voters", status.voters);
-	admin_put(v, "voters_heard", status.voters_heard);
-	json_object_set_new(o, "vote", v);
+	out->has.vote = true;
+	out->vote = (struct stats_vote){
+		.leads = status.leader, .leader = status.leader_id, .term = status.term,
+		.commit = status.commit, .applied = status.applied,
+		.voters = status.voters, .voters_heard = status.voters_heard,
+	};
 	if (h->web)
-		admin_put_bool(o, "http_any_name", !s->config.http_names[0]);
+		FIELD_SET(out, http_any_name, !s->config.http_names[0]);
 }
 
 /* --- the monitor --- */
@@ -263,29 +261,23 @@ void hint_server_report(struct server *s, struct server_report *r)
 	monitor_report(h->monitor, r);
 }
 
-/* {"rows"} -> view_json() */
-json_t *hint_server_run_overview(void *ctx, const json_t *args, enum status *status UNUSED)
+bool hint_server_run_overview(struct admin_call *call, const struct overview_request *in, struct overview *out)
 {
-	const uint64_t rows = (uint64_t)json_integer_value(json_object_get(args, "rows"));
-	struct view *v = monitor_view(((struct hint_server *)ctx)->monitor);
-	json_t *o;
+	struct view *v = monitor_view(((struct hint_server *)call->ctx)->monitor);
 
-	if (admin_asker(args))
-		view_narrow(v, admin_asker(args));
-	o = view_json(v, (unsigned)MIN(rows, (uint64_t)ROWS_MAX));
+	if (call->asker)
+		view_narrow(v, call->asker);
+	*out = view_overview(v, (unsigned)MIN(in->rows, (uint64_t)ROWS_MAX), call->arena);
 	view_free(v);
-	return o;
+	return true;
 }
 
-/* {"since_ms", "before_ms"} -> monitor_incidents_json() */
-json_t *hint_server_run_incidents(void *ctx, const json_t *args, enum status *status UNUSED)
+bool hint_server_run_incidents(struct admin_call *call, const struct incidents_request *in,
+                               struct incidents_reply *out)
 {
-	const json_t *before = json_object_get(args, "before_ms");
-
-	return monitor_incidents_json(((struct hint_server *)ctx)->monitor,
-	                              json_integer_value(json_object_get(args, "since_ms")),
-	                              before ? json_integer_value(before) : INT64_MAX, INCIDENTS_AT_ONCE,
-	                              admin_asker(args));
+	*out = monitor_incidents(((struct hint_server *)call->ctx)->monitor, in, INCIDENTS_AT_ONCE, call->asker,
+	                         call->arena);
+	return true;
 }
 
 /* --- the end --- */

@@ -1,6 +1,8 @@
 /* distcloud-hint: command line and start. */
 #include "hint-server/hint_server.h"
 
+#include "common/admin/verbs/stats.h"
+
 static const char usage[] =
 	"usage: distcloud-hint [--config FILE] [--name NAME] [--format]\n"
 	"\n"
@@ -19,13 +21,13 @@ static const char usage[] =
 
 /* All other questions are for the core: the leader's. */
 static const struct admin_handler verbs[] = {
-	UNTYPED_HANDLER("stats", server_run_stats, 0),
-	UNTYPED_HANDLER("overview", hint_server_run_overview, LEVEL_REPORTS),
+	ADMIN_HANDLER(stats, server_run_stats),
+	ADMIN_HANDLER(overview, hint_server_run_overview),
 	UNTYPED_HANDLER("ca-new", authority_run_new, LEVEL_TLS),
 	UNTYPED_HANDLER("ca-sign", authority_run_sign, LEVEL_TLS),
 	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
 	UNTYPED_HANDLER("backup", backup_run, 0),
-	UNTYPED_HANDLER("incidents", hint_server_run_incidents, LEVEL_REPORTS),
+	ADMIN_HANDLER(incidents, hint_server_run_incidents),
 };
 
 static const struct server_ops ops = {

@@ -4,6 +4,7 @@
 
 #include "access-server/front_ends.h"
 #include "access-server/fuse/fs.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
@@ -149,20 +150,18 @@ static void invalidate(void *self, uint64_t ino)
 	fs_invalidate(f->fs, ino);
 }
 
-static void report(void *self, json_t *o)
+static void report(void *self, struct server_stats *out)
 {
 	struct fuse_front *f = self;
 	struct fs_stats fs;
 
 	fs_get_stats(f->fs, &fs);
-	admin_put_text(o, "on", f->server->config.mount);
-	admin_put_bool(o, "mounted", fs_mounted(f->fs));
-	admin_put(o, "calls", fs.calls);
-	admin_put(o, "in_flight", fs.in_flight);
-	admin_put(o, "inodes_known", fs.inodes_known);
-	admin_put(o, "sizes_told", fs.sizes_told);
-	admin_put(o, "invalidations", fs.invalidations);
-	admin_put(o, "interrupts", fs.interrupts);
+	out->has.mount = true;
+	out->mount = (struct stats_mount){
+		.on = f->server->config.mount, .mounted = fs_mounted(f->fs), .calls = fs.calls,
+		.in_flight = fs.in_flight, .inodes_known = fs.inodes_known, .sizes_told = fs.sizes_told,
+		.invalidations = fs.invalidations, .interrupts = fs.interrupts,
+	};
 }
 
 /* --- shutdown --- */

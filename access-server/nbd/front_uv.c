@@ -10,6 +10,7 @@
 #include "access-server/front_ends.h"
 #include "access-server/nbd/peers.h"
 #include "access-server/nbd/sockets.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/hash.h"
 #include "common/base/log.h"
@@ -489,20 +490,17 @@ static uint64_t connections(void *self)
 	return MAX(s.connections, s.clients);
 }
 
-static void report(void *self, json_t *o)
+static void report(void *self, struct server_stats *out)
 {
 	const struct nbd_front *f = self;
 	const struct nbd_stats s = nbd_get_stats(f->nbd);
 
-	admin_put_text(o, "directory", f->sockets.path);
-	admin_put(o, "sockets", f->listening);
-	admin_put(o, "clients", s.clients);
-	admin_put(o, "writers", s.writers);
-	admin_put(o, "requests", s.requests);
-	admin_put(o, "in_flight", s.in_flight);
-	admin_put(o, "reconnects", s.reconnects);
-	admin_put(o, "refused", s.refused + f->strangers);
-	admin_put(o, "malformed", s.malformed);
+	out->has.nbd = true;
+	out->nbd = (struct stats_nbd){
+		.connections = connections(self), .directory = f->sockets.path, .sockets = f->listening,
+		.clients = s.clients, .writers = s.writers, .requests = s.requests, .in_flight = s.in_flight,
+		.reconnects = s.reconnects, .refused = s.refused + f->strangers, .malformed = s.malformed,
+	};
 }
 
 /* A successor has no names in its cache. False: no client has that file open. */

@@ -11,6 +11,7 @@
 
 #include <stdio.h>
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -483,22 +484,17 @@ void server_keys_report(const struct server *s, struct report_keys *out)
 	text_escape(out->damage, sizeof(out->damage), can_audit(k) ? k->damage : "");
 }
 
-json_t *server_keys_json(const struct server *s)
+struct stats_tls server_keys_stats(const struct server *s)
 {
 	const struct server_keys *k = s->keys;
 	struct net_secured secured;
-	json_t *o = json_object();
 
 	net_get_secured(s->net, &secured);
-	admin_put_text(o, "mode", tls_mode_name(k->ring.trust.mode));
-	admin_put(o, "stored_version", k->stored_version);
-	admin_put(o, "generation", keyring_has_valid_cert(&k->ring) ? k->ring.name.generation : 0);
-	admin_put_bool(o, "ca_key", k->ring.has_ca_key && k->ring.trust.mode != TLS_OFF);
-	admin_put(o, "encrypted", secured.encrypted);
-	admin_put(o, "clear", secured.clear);
-	admin_put(o, "local", secured.local);
-	admin_put(o, "outdated", secured.outdated);
-	if (k->failure[0])
-		admin_put_text(o, "failure", k->failure);
-	return o;
+	return (struct stats_tls){
+		.mode = tls_mode_name(k->ring.trust.mode), .stored_version = k->stored_version,
+		.generation = keyring_has_valid_cert(&k->ring) ? k->ring.name.generation : 0,
+		.ca_key = k->ring.has_ca_key && k->ring.trust.mode != TLS_OFF,
+		.encrypted = secured.encrypted, .clear = secured.clear, .local = secured.local,
+		.outdated = secured.outdated, .failure = k->failure,
+	};
 }

@@ -1,14 +1,7 @@
-/* This end of `distcloud check --network`.
- *
- *   probe      {"want": bytes}           -> {"wall_us", "packets", "lost", "packet_bytes", "pad",
- *                                            "congestion", "send_buffer", "receive_buffer"}
- *   reach      {"ticket", "addr", "say"} -> {"done", "errno"}: connects to that port
- *   sync-time  {"ticket"}                -> {"done", "errno", "sync_us"}: of its own disk
- *
- * The last two block, so they run in a thread. The command repeats its question, with the same ticket, until it
- * is done. */
+/* This end of `distcloud check --network`. What blocks runs in a thread. */
 #include "common/server/server_uv.h"
 
+#include "common/admin/verbs/probe.h"
 #include "common/base/blocking.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -41,32 +34,22 @@ struct question {
 	server_id_t via;
 };
 
-static uint64_t number(const json_t *args, const char *key)
+static bool run_probe(struct admin_call *call, const struct probe_request *in, struct probe_reply *out)
 {
-	return (uint64_t)json_integer_value(json_object_get(args, key));
-}
-
-static json_t *run_probe(void *ctx, const json_t *args, enum status *status UNUSED)
-{
-	const struct question *q = ctx;
-	const size_t want = (size_t)MIN(number(args, "want"), (uint64_t)PAD_BYTES_MAX);
-	char *pad = memset(mem_new(want + 1), '.', want);
-	json_t *o = json_object();
+	const struct question *q = call->ctx;
+	const size_t want = (size_t)MIN(in->want, (uint64_t)PAD_BYTES_MAX);
 	struct tcp_settings tcp;
 	struct reach_path path;
 
 	tcp_get_settings(&tcp);
 	net_get_path(q->server->net, q->via, &path);
-	admin_put(o, "wall_us", clock_wall() / 1000);
-	admin_put(o, "packets", path.packets);
-	admin_put(o, "lost", path.lost);
-	admin_put(o, "packet_bytes", path.packet_bytes);
-	admin_put_text(o, "congestion", path.congestion);
-	admin_put(o, "send_buffer", tcp.send_bytes);
-	admin_put(o, "receive_buffer", tcp.receive_bytes);
-	admin_put_text(o, "pad", pad);
-	mem_free(pad);
-	return o;
+	*out = (struct probe_reply){
+		.wall_us = clock_wall() / 1000, .packets = path.packets, .lost = path.lost,
+		.packet_bytes = path.packet_bytes, .congestion = arena_text(call->arena, path.congestion),
+		.send_buffer = tcp.send_bytes, .receive_buffer = tcp.receive_bytes,
+		.pad = memset(arena_alloc(call->arena, want + 1), '.', want),
+	};
+	return true;
 }
 
 /* --- what blocks --- */
@@ -89,28 +72,27 @@ static struct slot *slot_of(struct server_probes *p, uint64_t ticket)
 	return NULL;
 }
 
-static json_t *poll_job(struct server *s, const json_t *args, void (*run)(void *job), const struct job *job,
-                        enum status *status)
+static bool poll_job(struct admin_call *call, uint64_t ticket, void (*run)(void *job), const struct job *job,
+                     struct probe_result *out)
 {
+	struct server *s = ((struct question *)call->ctx)->server;
 	const struct job *done;
 	struct slot *slot;
-	json_t *o;
 
 	if (!s->probes)
 		s->probes = mem_new(sizeof(*s->probes));
-	slot = slot_of(s->probes, number(args, "ticket"));
+	slot = slot_of(s->probes, ticket);
 	if (slot && !slot->job)
 		slot->job = blocking_start(run, job, sizeof(*job));
 	if (!slot || !slot->job)
-		return admin_refuse(status, STATUS_BUSY, "too many checks are under way: try again later");
+		return admin_reject(call, STATUS_BUSY, "too many checks are under way: try again later");
 	done = blocking_result(slot->job);
-	o = json_object();
-	admin_put_bool(o, "done", done != NULL);
+	out->done = done != NULL;
 	if (done) {
-		admin_put(o, "errno", (uint64_t)-done->rc);
-		admin_put(o, "sync_us", (uint64_t)done->sync.median / 1000);
+		FIELD_SET(out, error, (uint64_t)-done->rc);
+		FIELD_SET(out, sync_us, (uint64_t)done->sync.median / 1000);
 	}
-	return o;
+	return true;
 }
 
 static void connect_in_thread(void *data)
@@ -120,18 +102,17 @@ static void connect_in_thread(void *data)
 	job->rc = reach_connect(job->target, job->from, job->say);
 }
 
-static json_t *run_reach(void *ctx, const json_t *args, enum status *status)
+static bool run_reach(struct admin_call *call, const struct probe_job *in, struct probe_result *out)
 {
-	struct server *s = ((struct question *)ctx)->server;
-	const char *addr = json_string_value(json_object_get(args, "addr"));
-	struct job job = {.say = json_is_true(json_object_get(args, "say")) ? number(args, "ticket") : 0};
+	struct server *s = ((struct question *)call->ctx)->server;
+	struct job job = {.say = in->say ? in->ticket : 0};
 	uint16_t port;
 
-	if (!addr || strlen(addr) >= ADDR_TEXT_MAX ||
+	if (!in->has.addr || strlen(in->addr) >= ADDR_TEXT_MAX ||
 	    config_split_address(s->config.listen, job.from, sizeof(job.from), &port) < 0)
-		return admin_refuse(status, STATUS_INVALID, "say {\"ticket\", \"addr\", \"say\"}");
-	snprintf(job.target, sizeof(job.target), "%s", addr);
-	return poll_job(s, args, connect_in_thread, &job, status);
+		return admin_reject(call, STATUS_INVALID, "say {\"ticket\", \"addr\", \"say\"}");
+	snprintf(job.target, sizeof(job.target), "%s", in->addr);
+	return poll_job(call, in->ticket, connect_in_thread, &job, out);
 }
 
 static void sync_in_thread(void *data)
@@ -141,13 +122,13 @@ static void sync_in_thread(void *data)
 	job->rc = sync_time_measure(job->target, &job->sync);
 }
 
-static json_t *run_sync_time(void *ctx, const json_t *args, enum status *status)
+static bool run_sync_time(struct admin_call *call, const struct probe_job *in, struct probe_result *out)
 {
-	struct server *s = ((struct question *)ctx)->server;
+	struct server *s = ((struct question *)call->ctx)->server;
 	struct job job = {0};
 
 	memcpy(job.target, s->config.directory, sizeof(job.target));
-	return poll_job(s, args, sync_in_thread, &job, status);
+	return poll_job(call, in->ticket, sync_in_thread, &job, out);
 }
 
 /* --- for the server --- */
@@ -155,9 +136,9 @@ static json_t *run_sync_time(void *ctx, const json_t *args, enum status *status)
 char *server_probe_answer(struct server *s, const struct msg *m, struct msg *reply)
 {
 	static const struct admin_handler verbs[] = {
-		UNTYPED_HANDLER("probe", run_probe, LEVEL_PROBES),
-		UNTYPED_HANDLER("reach", run_reach, LEVEL_PROBES),
-		UNTYPED_HANDLER("sync-time", run_sync_time, LEVEL_PROBES),
+		ADMIN_HANDLER(probe, run_probe),
+		ADMIN_HANDLER(reach, run_reach),
+		ADMIN_HANDLER(sync_time, run_sync_time),
 	};
 	struct question q = {s, m->via};
 

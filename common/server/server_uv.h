@@ -50,6 +50,7 @@ struct keyring;
 struct server;
 struct server_keys;
 struct server_probes;
+struct server_stats;
 struct tls_key;
 struct trust;
 
@@ -62,7 +63,7 @@ struct server_ops {
 	unsigned n_verbs;                /* gets questions with other verbs in recv() */
 
 	/* Adds the server's own counters to what `distcloud server show` prints. */
-	void (*stats)(struct server *s, json_t *o);
+	void (*stats)(struct server *s, struct arena *arena, struct server_stats *out);
 	/* Add them to its report, and describe a hypervisor, as in reporter_ops. Both may be NULL. */
 	void (*report)(struct server *s, struct server_report *r);
 	bool (*report_host)(struct server *s, unsigned index, struct host_report *r);
@@ -205,7 +206,7 @@ void server_poll(struct server *s);
 
 /* --- stats_uv.c --- */
 /* The verb "stats"; ctx is the server. */
-json_t *server_run_stats(void *ctx, const json_t *args, enum status *status);
+bool server_run_stats(struct admin_call *call, const struct no_fields *in, struct server_stats *out);
 
 /* --- drill_uv.c --- */
 json_t *server_run_drill_wake(void *ctx, const json_t *args, enum status *status); /* the verb "drill-wake" */
@@ -225,7 +226,7 @@ MUST_CHECK int server_keys_check(const struct server *s, char *why, size_t why_s
 void server_keys_close(struct server *s);                      /* the loop has ended */
 bool server_keys_recv(struct server *s, const struct msg *m);  /* false: it is not for this part */
 nsec_t server_keys_tick(struct server *s, nsec_t now);
-json_t *server_keys_json(const struct server *s);
+struct stats_tls server_keys_stats(const struct server *s);
 void server_keys_report(const struct server *s, struct report_keys *out);
 /* For hint servers. What is set here is stored in the background; server_keyring() has it at once. */
 const struct keyring *server_keyring(const struct server *s);

@@ -1,5 +1,6 @@
 #include "common/server/server_uv.h"
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/iobuf.h"
 #include "common/base/iobuf_kept.h"
@@ -7,114 +8,83 @@
 #include "common/base/program.h"
 #include "common/server/heap_sys.h"
 
-static json_t *loop_json(const struct loop_stats *l)
+static void count_loop(const struct loop_stats *l, struct arena *a, struct named_number_list *out)
 {
-	json_t *o = json_object();
-
-	admin_put(o, "turns", l->turns);
-	admin_put(o, "over_1ms", l->over_1ms);
-	admin_put(o, "over_10ms", l->over_10ms);
-	admin_put(o, "over_100ms", l->over_100ms);
-	admin_put(o, "longest_us", (uint64_t)(l->longest / 1000));
-	admin_put(o, "longest_own_us", (uint64_t)(l->longest_own / 1000));
-	return o;
+	STATS_ADD(a, out, "turns", l->turns);
+	STATS_ADD(a, out, "over_1ms", l->over_1ms);
+	STATS_ADD(a, out, "over_10ms", l->over_10ms);
+	STATS_ADD(a, out, "over_100ms", l->over_100ms);
+	STATS_ADD(a, out, "longest_us", (uint64_t)(l->longest / 1000));
+	STATS_ADD(a, out, "longest_own_us", (uint64_t)(l->longest_own / 1000));
 }
 
-static json_t *net_json(const struct net *net)
+static void count_net(const struct net *net, struct arena *a, struct named_number_list *out)
 {
 	struct net_stats n;
-	json_t *o = json_object();
 
 	net_get_stats(net, &n);
-	admin_put(o, "bytes_in", n.bytes_in);
-	admin_put(o, "bytes_out", n.bytes_out);
-	admin_put(o, "bytes_by_threads", n.bytes_by_threads);
-	admin_put(o, "frames_in", n.frames_in);
-	admin_put(o, "frames_out", n.frames_out);
-	admin_put(o, "bad_frames", n.bad_frames);
-	admin_put(o, "refused", n.refused);
-	admin_put(o, "reconnects", n.reconnects);
-	return o;
+	STATS_ADD(a, out, "bytes_in", n.bytes_in);
+	STATS_ADD(a, out, "bytes_out", n.bytes_out);
+	STATS_ADD(a, out, "bytes_by_threads", n.bytes_by_threads);
+	STATS_ADD(a, out, "frames_in", n.frames_in);
+	STATS_ADD(a, out, "frames_out", n.frames_out);
+	STATS_ADD(a, out, "bad_frames", n.bad_frames);
+	STATS_ADD(a, out, "refused", n.refused);
+	STATS_ADD(a, out, "reconnects", n.reconnects);
 }
 
-static json_t *session_json(const struct session *session)
+static struct stats_session count_session(const struct session *session)
 {
 	struct session_stats s;
-	json_t *o = json_object();
 
 	session_get_stats(session, &s);
-	admin_put(o, "id", session_id(session));
-	admin_put_bool(o, "valid", session_valid(session));
-	admin_put_bool(o, "outvoted", session_outvoted(session));
-	admin_put(o, "heartbeats", s.heartbeats);
-	admin_put(o, "answered", s.answered);
-	admin_put(o, "senseless", s.senseless);
-	admin_put(o, "opened", s.opened);
-	admin_put(o, "ended", s.ended);
-	admin_put(o, "hint_changes", s.hint_changes);
-	admin_put(o, "calls", s.calls);
-	admin_put(o, "resent", s.resent);
-	admin_put(o, "waiting", s.waiting);
-	admin_put(o, "waiting_peak", s.waiting_peak);
-	return o;
+	return (struct stats_session){
+		.id = session_id(session), .valid = session_valid(session),
+		.outvoted = session_outvoted(session), .heartbeats = s.heartbeats, .answered = s.answered,
+		.senseless = s.senseless, .opened = s.opened, .ended = s.ended, .hint_changes = s.hint_changes,
+		.calls = s.calls, .resent = s.resent, .waiting = s.waiting, .waiting_peak = s.waiting_peak,
+	};
 }
 
-static json_t *log_json(void)
+static void count_log(struct arena *a, struct named_number_list *out)
 {
 	struct log_counts n;
-	json_t *o = json_object();
 
 	log_get_counts(&n);
-	admin_put(o, "errors", n.lines[LOG_ERROR]);
-	admin_put(o, "warnings", n.lines[LOG_WARN]);
-	admin_put(o, "left_out", n.left_out);
-	admin_put(o, "dropped", n.dropped);
-	admin_put(o, "queued", n.queued);
-	return o;
+	STATS_ADD(a, out, "errors", n.lines[LOG_ERROR]);
+	STATS_ADD(a, out, "warnings", n.lines[LOG_WARN]);
+	STATS_ADD(a, out, "left_out", n.left_out);
+	STATS_ADD(a, out, "dropped", n.dropped);
+	STATS_ADD(a, out, "queued", n.queued);
 }
 
-static json_t *unreached_hints(const struct server *s)
+bool server_run_stats(struct admin_call *call, const struct no_fields *in UNUSED, struct server_stats *out)
 {
-	json_t *list = json_array();
+	struct server *s = call->ctx;
+	struct arena *a = call->arena;
 
+	if (call->asker && call->asker != s->config.project)
+		return admin_reject(call, STATUS_NOT_PERMITTED, NOT_FOR_MEMBERS);
+	*out = (struct server_stats){
+		.server = s->config.id, .kind = s->config.kind,
+		.version = this_release.version, .commit = this_release.commit, .old_program = service_is_old(),
+		.level_known = s->env.levels.known, .level = s->env.levels.cluster,
+		.site = config_site_name(&s->config, s->config.own_site), .address = s->config.listen,
+		.up_seconds = (uint64_t)((clock_boottime() - s->started) / NSEC_SEC),
+		.heap_bytes = heap_used(), .tls = server_keys_stats(s),
+	};
 	FOR_EACH_HINT(&s->hints.list, e)
 		if (e->id != s->config.id && !net_is_up(s->net, e->id))
-			json_array_append_new(list, json_integer(e->id));
-	return list;
-}
-
-json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
-{
-	struct server *s = ctx;
-	json_t *o, *buffers;
-
-	if (admin_asker(args) && admin_asker(args) != s->config.project)
-		return admin_refuse(status, STATUS_NOT_PERMITTED, NOT_FOR_MEMBERS);
-	o = json_object();
-	buffers = json_object();
-	admin_put(o, "server", s->config.id);
-	admin_put_text(o, "kind", config_kind_name(s->config.kind));
-	admin_put_text(o, "version", this_release.version);
-	admin_put_text(o, "commit", this_release.commit);
-	admin_put(o, "level_known", s->env.levels.known);
-	admin_put(o, "level", s->env.levels.cluster);
-	admin_put_bool(o, "old_program", service_is_old());
-	admin_put_text(o, "site", config_site_name(&s->config, s->config.own_site));
-	admin_put_text(o, "address", s->config.listen);
-	admin_put(o, "up_seconds", (uint64_t)((clock_boottime() - s->started) / NSEC_SEC));
-	admin_put(o, "heap_bytes", heap_used());
-	admin_put(buffers, "used_bytes", iobuf_used());
-	admin_put(buffers, "kept_bytes", iobuf_kept());
-	admin_put(buffers, "budget_bytes", iobuf_budget());
-	json_object_set_new(o, "unreached_hints", unreached_hints(s));
-	json_object_set_new(o, "buffers", buffers);
-	json_object_set_new(o, "loop", loop_json(&s->loop_stats));
-	json_object_set_new(o, "net", net_json(s->net));
-	json_object_set_new(o, "tls", server_keys_json(s));
-	json_object_set_new(o, "log", log_json());
+			numbers_append(a, &out->unreached_hints, e->id);
+	STATS_ADD(a, &out->buffers, "used_bytes", iobuf_used());
+	STATS_ADD(a, &out->buffers, "kept_bytes", iobuf_kept());
+	STATS_ADD(a, &out->buffers, "budget_bytes", iobuf_budget());
+	count_loop(&s->loop_stats, a, &out->loop);
+	count_net(s->net, a, &out->net);
+	count_log(a, &out->log);
 	if (s->session)
-		json_object_set_new(o, "session", session_json(s->session));
+		FIELD_SET(out, session, count_session(s->session));
 	if (s->ops->stats)
-		s->ops->stats(s, o);
-	return o;
+		s->ops->stats(s, a, out);
+	return true;
 }

@@ -5,6 +5,7 @@
  * So all journals come to hold the same records, without the catalog's log and without a leader. */
 #pragma once
 
+#include "common/admin/verbs/incidents.h"
 #include "common/stats/report.h"
 
 #define JOURNAL_SLOTS 4096
@@ -17,8 +18,6 @@ enum witness {
 	WITNESS_PARTLY,  /* it started or stood still meanwhile */
 	WITNESS_WHOLE,
 };
-
-enum loss_verdict { LOSS_UNKNOWN, LOSS_NONE, LOSS_SOME };
 
 struct incident {
 	int64_t began_ms, ended_ms; /* since 1970; ended 0: it goes on */

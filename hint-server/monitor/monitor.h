@@ -20,7 +20,6 @@ nsec_t monitor_tick(struct monitor *m, nsec_t now);
 void monitor_report(const struct monitor *m, struct server_report *r); /* adds the figures of a hint server */
 
 struct view *monitor_view(const struct monitor *m); /* view_free() it */
-/* {"server", "led": it hears a leader, "incidents": those that ended at `since_ms` or later and began before
- * `before_ms`, the newest first and `max` at most, "more": there are older ones} */
-json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max,
-                               project_t project); /* of the asker; 0: it sees all */
+/* Lists `max` at most. `project` is that of the asker; 0: it sees all. */
+struct incidents_reply monitor_incidents(const struct monitor *m, const struct incidents_request *in,
+                                         unsigned max, project_t project, struct arena *a);

@@ -1,129 +1,88 @@
-/* A view as JSON. */
+/* A view as the reply to the verb "overview". */
 #include "hint-server/monitor/view.h"
 
-#include "common/base/mem.h"
-#include "common/server/admin.h"
-
-static json_t *io_json(const struct io_sums *rate)
+static struct io_rate rate_of(const struct io_sums *sums, unsigned kind)
 {
-	static const char *const names[IO_KINDS] = {"read", "write", "flush"};
-	json_t *o = json_object();
-
-	for (unsigned k = 0; k < IO_KINDS; k++) {
-		json_t *one = json_object();
-
-		admin_put(one, "ops", rate->ops[k]);
-		admin_put(one, "bytes", rate->bytes[k]);
-		admin_put(one, "latency_us", rate->ops[k] ? rate->ns[k] / rate->ops[k] / 1000 : 0);
-		json_object_set_new(o, names[k], one);
-	}
-	return o;
+	return (struct io_rate){.ops = sums->ops[kind], .bytes = sums->bytes[kind],
+	                        .latency_us = sums->ops[kind] ? sums->ns[kind] / sums->ops[kind] / 1000 : 0};
 }
 
-json_t *incident_json(const struct incident *i)
+static struct io_rates rates_of(const struct io_sums *sums)
 {
-	static const char *const lost[] = {
-		[LOSS_UNKNOWN] = "unknown", [LOSS_NONE] = "no", [LOSS_SOME] = "perhaps"};
-	json_t *o = json_object(), *sites = json_array(), *files = json_array();
+	return (struct io_rates){.read = rate_of(sums, IO_READ), .write = rate_of(sums, IO_WRITE),
+	                         .flush = rate_of(sums, IO_FLUSH)};
+}
+
+void incident_append(const struct incident *i, struct arena *a, struct incident_row_list *list)
+{
+	struct incident_row *row =
+		LIST_NEW(a, list, .began_ms = i->began_ms, .ended_ms = i->ended_ms,
+		         .text = arena_text(a, i->text), .lost = i->loss, .seen_by = i->author);
 
 	for (unsigned k = 0; k < i->sites; k++)
-		json_array_append_new(sites, admin_text(i->site[k]));
+		LIST_APPEND(a, &row->sites, arena_text(a, i->site[k]));
 	for (unsigned k = 0; k < i->files; k++)
-		json_array_append_new(files, admin_text(i->file[k]));
-	admin_put(o, "began_ms", (uint64_t)i->began_ms);
-	json_object_set_new(o, "ended_ms", i->ended_ms ? json_integer(i->ended_ms) : json_null());
-	admin_put_text(o, "text", i->text);
-	admin_put_text(o, "lost", lost[i->loss]);
-	admin_put(o, "seen_by", i->author);
-	json_object_set_new(o, "sites", sites);
-	json_object_set_new(o, "files", files);
-	return o;
+		LIST_APPEND(a, &row->files, arena_text(a, i->file[k]));
 }
 
-static json_t *scrub_json(const struct report_scrub *s)
+static struct overview_scrub scrub_of(const struct report_scrub *s)
 {
-	json_t *o = json_object();
+	struct overview_scrub out = {.running = s->running, .overdue = s->overdue, .stalled = s->stalled,
+	                             .bytes_scrubbed = s->bytes, .completed_ms = s->completed_ms};
 
-	admin_put_bool(o, "running", s->running);
-	admin_put_bool(o, "overdue", s->overdue);
-	admin_put_bool(o, "stalled", s->stalled);
-	admin_put(o, "bytes_scrubbed", s->bytes);
-	admin_put(o, "completed_ms", s->completed_ms);
 	if (s->scheduled)
-		admin_put(o, "next_in_s", DIV_UP((uint64_t)s->next_ms, 1000));
-	return o;
+		FIELD_SET(&out, next_in_s, DIV_UP((uint64_t)s->next_ms, 1000));
+	return out;
 }
 
-static json_t *server_json(const struct view *v, const struct view_server *s)
+static void add_server(const struct view *v, const struct view_server *s, struct arena *a, struct overview *out)
 {
-	json_t *o = json_object();
+	const struct figures *f = &s->figures;
+	struct overview_server *row =
+		LIST_NEW(a, &out->servers, .id = s->id, .kind = server_kind_named(view_kind(s->kind)),
+		         .site = arena_text(a, view_site(v, s->site)), .machine = arena_text(a, s->machine),
+		         .up = s->heard, .fenced = s->heard && f->fenced, .drained = s->drained,
+		         .vote = s->votes, .space_bytes = f->space_bytes, .free_bytes = f->free_bytes,
+		         .memory_bytes = f->memory_bytes, .bad_pages = f->bad_pages, .io = rates_of(&s->rate));
 
-	admin_put(o, "id", s->id);
-	admin_put_text(o, "kind", view_kind(s->kind));
-	admin_put_text(o, "site", view_site(v, s->site));
-	admin_put_text(o, "machine", s->machine);
-	admin_put_bool(o, "up", s->heard);
-	admin_put_bool(o, "fenced", s->heard && s->figures.fenced);
-	admin_put_bool(o, "drained", s->drained);
-	admin_put_bool(o, "vote", s->votes);
-	admin_put(o, "space_bytes", s->figures.space_bytes);
-	admin_put(o, "free_bytes", s->figures.free_bytes);
-	admin_put(o, "memory_bytes", s->figures.memory_bytes);
-	admin_put(o, "bad_pages", s->figures.bad_pages);
-	json_object_set_new(o, "io", io_json(&s->rate));
-	if (s->figures.disk)
-		json_object_set_new(o, "scrub", scrub_json(&s->figures.scrub));
-	return o;
+	if (f->disk)
+		FIELD_SET(row, scrub, scrub_of(&f->scrub));
 }
 
 /* Only core servers count: the images of hint servers would be lost with the catalog. */
-static json_t *backup_json(const struct view *v)
+static struct catalog_copies copies_of(const struct view *v)
 {
 	const uint64_t now_ms = (uint64_t)v->wall_ms;
-	uint64_t newest = 0, cores = 0, copies = 0, bytes = 0;
-	json_t *o = json_object();
-	server_id_t server = 0;
+	struct catalog_copies out = {0};
 
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
 		if (s->kind != SERVER_CORE || (s->drained && !s->heard))
 			continue;
-		cores++;
-		copies += s->heard && s->figures.backup_ms;
-		bytes += s->heard ? s->figures.backup_bytes : 0;
-		if (s->heard && s->figures.backup_ms > newest) {
-			newest = s->figures.backup_ms;
-			server = s->id;
+		out.core_servers++;
+		out.copies += s->heard && s->figures.backup_ms;
+		out.bytes += s->heard ? s->figures.backup_bytes : 0;
+		if (s->heard && s->figures.backup_ms > out.time_ms) {
+			out.time_ms = s->figures.backup_ms;
+			out.server = s->id;
+			FIELD_SET(&out, age_seconds, (now_ms - MIN(out.time_ms, now_ms)) / 1000);
 		}
 	}
-	admin_put(o, "core_servers", cores);
-	admin_put(o, "copies", copies);
-	admin_put(o, "bytes", bytes);
-	if (newest) {
-		admin_put(o, "server", server);
-		admin_put(o, "time_ms", newest);
-		admin_put(o, "age_seconds", (now_ms - MIN(newest, now_ms)) / 1000);
-	}
-	return o;
+	return out;
 }
 
-static json_t *links_json(const struct view *v)
+static void add_sites(const struct view *v, struct arena *arena, struct overview *out)
 {
-	json_t *list = json_array();
-
 	for (unsigned a = 0; a < v->sites; a++) {
+		LIST_APPEND(arena, &out->sites, arena_text(arena, v->site[a]));
 		for (unsigned b = a + 1; b < v->sites; b++) {
 			const struct view_link *to = &v->link[a * v->sites + b],
 					       *back = &v->link[b * v->sites + a];
-			json_t *o = json_object();
 
-			admin_put_text(o, "a", v->site[a]);
-			admin_put_text(o, "b", v->site[b]);
-			admin_put(o, "rtt_us", DIV_UP(MAX(to->rtt_ns, back->rtt_ns), 1000));
-			admin_put(o, "bytes", to->rate + back->rate);
-			json_array_append_new(list, o);
+			LIST_NEW(arena, &out->links, .a = out->sites.at[a], .b = arena_text(arena, v->site[b]),
+			         .rtt_us = DIV_UP(MAX(to->rtt_ns, back->rtt_ns), 1000),
+			         .bytes = to->rate + back->rate);
 		}
 	}
-	return list;
 }
 
 /* --- the busiest --- */
@@ -149,40 +108,36 @@ static void rank(struct ranking *r, struct row row)
 	r->n = MIN(r->n + 1, r->max);
 }
 
-static json_t *row_json(const struct view *v, const struct row *row)
+static void add_row(const struct view *v, const struct row *row, struct arena *a, struct overview *out)
 {
 	const struct host_report *h = row->host->report;
-	json_t *o = json_object(), *guests;
+	const struct overview_client client = {
+		.hypervisor = arena_text(a, h->name), .server = row->host->server,
+		.site = arena_text(a, view_site(v, row->host->site)),
+		.io = rates_of(row->image ? &row->image->rate : &h->rate),
+	};
+	struct overview_host *host;
 
-	admin_put_text(o, "hypervisor", h->name);
-	admin_put(o, "server", row->host->server);
-	admin_put_text(o, "site", view_site(v, row->host->site));
-	json_object_set_new(o, "io", io_json(row->image ? &row->image->rate : &h->rate));
 	if (row->image) {
-		admin_put_text(o, "path", row->image->path);
-		admin_put(o, "ino", row->image->ino);
-		admin_put_bool(o, "nbd", row->image->nbd);
-		return o;
+		LIST_NEW(a, &out->images, .client = client, .path = arena_text(a, row->image->path),
+		         .ino = row->image->ino, .nbd = row->image->nbd);
+		return;
 	}
-	admin_put_bool(o, "nfs", h->nfs);
-	admin_put_bool(o, "up", h->alive);
+	host = LIST_NEW(a, &out->hypervisors, .client = client, .nfs = h->nfs, .up = h->alive);
 	if (h->nfs)
-		return o;
-	admin_put(o, "nbd_clients", h->nbd_clients);
-	admin_put(o, "load_milli", h->load_milli);
-	admin_put(o, "memory_bytes", h->memory_bytes);
-	admin_put(o, "available_bytes", h->available_bytes);
-	guests = json_array();
+		return;
+	FIELD_SET(host, nbd_clients, h->nbd_clients);
+	FIELD_SET(host, load_milli, h->load_milli);
+	FIELD_SET(host, memory_bytes, h->memory_bytes);
+	FIELD_SET(host, available_bytes, h->available_bytes);
+	host->has.guests = true;
 	for (unsigned i = 0; i < h->guests; i++)
-		json_array_append_new(guests, admin_text(h->guest[i]));
-	json_object_set_new(o, "guests", guests);
-	return o;
+		LIST_APPEND(a, &host->guests, arena_text(a, h->guest[i]));
 }
 
-static json_t *busiest_json(const struct view *v, unsigned rows, bool images)
+static void add_busiest(const struct view *v, unsigned rows, bool images, struct arena *a, struct overview *out)
 {
-	struct ranking r = {0, rows, mem_new_array(rows + 1, sizeof(struct row))};
-	json_t *list = json_array();
+	struct ranking r = {0, rows, arena_alloc(a, (rows + 1) * sizeof(struct row))};
 
 	for (const struct view_host *h = v->host; h < v->host + v->hosts; h++) {
 		if (!images)
@@ -195,121 +150,106 @@ static json_t *busiest_json(const struct view *v, unsigned rows, bool images)
 		}
 	}
 	for (unsigned i = 0; i < r.n; i++)
-		json_array_append_new(list, row_json(v, &r.row[i]));
-	mem_free(r.row);
-	return list;
+		add_row(v, &r.row[i], a, out);
+}
+
+static int busiest_first(const void *left, const void *right)
+{
+	const struct project_row *a = left, *b = right;
+
+	if (a->ops != b->ops)
+		return a->ops > b->ops ? -1 : 1;
+	if (a->used_bytes != b->used_bytes)
+		return a->used_bytes > b->used_bytes ? -1 : 1;
+	return strcmp(a->name, b->name);
+}
+
+static void add_projects(const struct view *v, unsigned rows, struct arena *a, struct overview *out)
+{
+	struct any_list sorted = {0};
+
+	for (unsigned i = 0; i < v->projects.n; i++)
+		LIST_APPEND(a, &sorted, &v->projects.row[i]);
+	list_sort(&sorted, busiest_first);
+	for (unsigned i = 0; i < MIN(v->projects.n, rows); i++) {
+		const struct project_row *p = sorted.at[i];
+
+		LIST_NEW(a, &out->projects, .name = arena_text(a, p->name), .bytes = p->used_bytes,
+		         .quota_bytes = p->quota_bytes, .files = p->files, .files_max = p->files_max,
+		         .ops_per_second = p->ops, .bytes_per_second = p->bytes,
+		         .throttled_permille = p->throttled_permille);
+	}
 }
 
 /* --- the whole --- */
 
-static json_t *checks_json(const struct checks *checks)
+static void add_checks(const struct checks *checks, struct arena *a, struct overview_check_list *list)
 {
-	json_t *list = json_array();
-
 	for (const struct check *k = checks->check; k < checks->check + checks->n; k++)
-		json_array_append_new(list, json_pack("{sssssssssssI}", "code", k->code, "severity",
-		                                      severity_name(k->severity), "culprit", k->culprit, "text",
-		                                      k->text, "remedy", k->remedy, "server",
-		                                      (json_int_t)k->server));
-	return list;
+		LIST_NEW(a, list, .code = arena_text(a, k->code), .severity = k->severity,
+		         .culprit = arena_text(a, k->culprit), .text = arena_text(a, k->text),
+		         .remedy = arena_text(a, k->remedy), .server = k->server);
 }
 
-static json_t *sentences_json(const struct checks *checks)
+static void add_sentences(const struct checks *checks, struct arena *a, struct text_list *list)
 {
-	json_t *list = json_array();
-
 	for (const struct check *k = checks->check; k < checks->check + checks->n; k++)
-		json_array_append_new(list,
-		                      json_sprintf("%s%s%s", k->text, k->remedy[0] ? ": " : "", k->remedy));
-	return list;
+		LIST_APPEND(a, list, arena_printf(a, "%s%s%s", k->text, k->remedy[0] ? ": " : "", k->remedy));
 }
 
-static json_t *drills_json(const struct summary_drills *d)
+static void add_datastore(const struct summary_datastore *d, struct arena *a, struct overview_summary *out)
 {
-	json_t *o = json_object();
-
-	admin_put_bool(o, "scheduled", d->scheduled);
-	admin_put_bool(o, "running", d->running);
-	admin_put(o, "passed_ms", d->passed_ms);
-	admin_put(o, "stall_ms", d->stall_ms);
-	admin_put(o, "recovery_ms", d->recovery_ms);
-	return o;
-}
-
-static void add_datastore(const struct summary_datastore *d, json_t *o)
-{
-	json_t *space = json_object(), *trash = json_object(), *schedules = json_object();
-	json_t *listed = json_array();
-
-	admin_put(space, "total", d->usable_bytes);
-	admin_put(space, "free", d->free_bytes);
-	admin_put(trash, "keep_s", d->trash_keep_s);
-	admin_put(trash, "entries", d->trash_entries);
-	admin_put(trash, "bytes", d->trash_bytes);
+	out->has.space = out->has.trash = out->has.schedules = true;
+	out->space = (struct overview_space){.total = d->usable_bytes, .free = d->free_bytes};
+	out->trash = (struct overview_trash){.keep_s = d->trash_keep_s, .entries = d->trash_entries,
+	                                     .bytes = d->trash_bytes};
+	out->schedules.count = d->schedules;
+	out->schedules.unlisted = d->attention - MIN(d->attention, (uint64_t)d->listed);
 	for (const struct summary_schedule *s = d->schedule; s < d->schedule + d->listed; s++)
-		json_array_append_new(listed, json_pack("{ssssss}", "path", s->path, "every", s->every, "state",
-		                                        s->state));
-	admin_put(schedules, "count", d->schedules);
-	admin_put(schedules, "unlisted", d->attention - MIN(d->attention, (uint64_t)d->listed));
-	json_object_set_new(schedules, "attention", listed);
-	json_object_set_new(o, "space", space);
-	json_object_set_new(o, "trash", trash);
-	json_object_set_new(o, "schedules", schedules);
+		LIST_NEW(a, &out->schedules.attention, .path = arena_text(a, s->path),
+		         .every = arena_text(a, s->every), .state = arena_text(a, s->state));
 }
 
-static void add_summary(const struct summary *s, json_t *o)
+static struct overview_summary summary_of(const struct summary *s, struct arena *a)
 {
-	admin_put(o, "leader", s->leader);
-	admin_put(o, "margin", s->margin);
+	const struct summary_drills *d = &s->drills;
+	struct overview_summary out = {.leader = s->leader, .margin = s->margin, .problem_count = s->problems,
+	                               .problems_unlisted = s->listed.unlisted};
+
 	if (s->local_groups > 0)
-		json_object_set_new(o, "durability",
-		                    json_pack("{sIsIsI}", "groups", (json_int_t)s->local_groups,
-		                              "waiting_files", (json_int_t)s->local_waiting, "behind_ms",
-		                              (json_int_t)s->local_behind_ms));
-	if (s->drills.scheduled || s->drills.running || s->drills.passed_ms)
-		json_object_set_new(o, "drills", drills_json(&s->drills));
+		out.durability = (struct overview_durability){
+			.groups = s->local_groups, .waiting_files = s->local_waiting,
+			.behind_ms = s->local_behind_ms};
+	if (d->scheduled || d->running || d->passed_ms)
+		out.drills = (struct overview_drills){
+			.scheduled = d->scheduled, .running = d->running, .passed_ms = d->passed_ms,
+			.stall_ms = d->stall_ms, .recovery_ms = d->recovery_ms};
 	if (s->datastore.known)
-		add_datastore(&s->datastore, o);
-	admin_put(o, "problem_count", s->problems);
-	admin_put(o, "problems_unlisted", s->listed.unlisted);
-	json_object_set_new(o, "problems", checks_json(&s->listed));
-	json_object_set_new(o, "warnings", sentences_json(&s->warnings));
+		add_datastore(&s->datastore, a, &out);
+	add_checks(&s->listed, a, &out.problems);
+	add_sentences(&s->warnings, a, &out.warnings);
+	return out;
 }
 
-json_t *view_json(const struct view *v, unsigned rows)
+struct overview view_overview(const struct view *v, unsigned rows, struct arena *a)
 {
-	static const char *const states[] = {
-		[VIEW_WELL] = "well", [VIEW_PROBLEM] = "problem", [VIEW_NO_LEADER] = "no_leader",
-		[VIEW_CUT_OFF] = "cut_off", [VIEW_STARTING] = "starting", [VIEW_OLD_LEVEL] = "old_level",
-		[VIEW_CHECKING] = "checking",
+	struct overview out = {
+		.server = v->self, .site = arena_text(a, view_site(v, v->own_site)), .time_ms = v->wall_ms,
+		.state = v->state, .sentence = arena_text(a, v->sentence), .led = v->led, .waiting = v->waiting,
+		.io = rates_of(&v->rate), .backup = copies_of(v),
 	};
-	json_t *o = json_object(), *sites = json_array(), *servers = json_array(), *incidents = json_array();
 
-	admin_put(o, "server", v->self);
-	admin_put_text(o, "site", view_site(v, v->own_site));
-	admin_put(o, "time_ms", (uint64_t)v->wall_ms);
-	admin_put_text(o, "state", states[v->state]);
-	admin_put_text(o, "sentence", v->sentence);
-	admin_put_bool(o, "led", v->led);
-	admin_put_bool(o, "waiting", v->waiting);
-	json_object_set_new(o, "io", io_json(&v->rate));
 	if (v->led)
-		add_summary(&v->summary, o);
-	for (unsigned i = 0; i < v->sites; i++)
-		json_array_append_new(sites, admin_text(v->site[i]));
+		FIELD_SET(&out, summary, summary_of(&v->summary, a));
 	for (unsigned i = 0; i < v->servers; i++)
-		json_array_append_new(servers, server_json(v, &v->server[i]));
+		add_server(v, &v->server[i], a, &out);
 	for (unsigned i = 0; i < v->incidents; i++)
-		json_array_append_new(incidents, incident_json(&v->incident[i]));
-	json_object_set_new(o, "monitor_warnings", sentences_json(&v->warnings));
-	json_object_set_new(o, "monitor_checks", checks_json(&v->warnings));
-	json_object_set_new(o, "backup", backup_json(v));
-	json_object_set_new(o, "sites", sites);
-	json_object_set_new(o, "servers", servers);
-	json_object_set_new(o, "links", links_json(v));
-	json_object_set_new(o, "images", busiest_json(v, rows, true));
-	json_object_set_new(o, "hypervisors", busiest_json(v, rows, false));
-	json_object_set_new(o, "projects", project_rows_json(&v->projects, rows));
-	json_object_set_new(o, "incidents", incidents);
-	return o;
+		incident_append(&v->incident[i], a, &out.incidents);
+	add_sentences(&v->warnings, a, &out.monitor_warnings);
+	add_checks(&v->warnings, a, &out.monitor_checks);
+	add_sites(v, a, &out);
+	add_busiest(v, rows, true, a, &out);
+	add_busiest(v, rows, false, a, &out);
+	add_projects(v, rows, a, &out);
+	return out;
 }

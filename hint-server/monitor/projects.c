@@ -1,9 +1,6 @@
 #include "hint-server/monitor/projects.h"
 
-#include <stdlib.h>
-
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "hint-server/quorum/hint.h"
 
 static void code_row(struct coder *c, struct project_row *r)
@@ -50,39 +47,4 @@ void project_rows_read(struct span bytes, struct project_rows *out)
 	mem_free(cursor_done(&c.in) ? out->row : rows.row);
 	if (cursor_done(&c.in))
 		*out = rows;
-}
-
-static int busiest_first(const void *left, const void *right)
-{
-	const struct project_row *a = left, *b = right;
-
-	if (a->ops != b->ops)
-		return a->ops > b->ops ? -1 : 1;
-	if (a->used_bytes != b->used_bytes)
-		return a->used_bytes > b->used_bytes ? -1 : 1;
-	return strcmp(a->name, b->name);
-}
-
-json_t *project_rows_json(const struct project_rows *rows, unsigned max)
-{
-	struct project_row *sorted = rows->n ? mem_dup(rows->row, rows->n * sizeof(*sorted)) : NULL;
-	json_t *list = json_array();
-
-	if (sorted)
-		qsort(sorted, rows->n, sizeof(*sorted), busiest_first);
-	for (unsigned i = 0; i < MIN(rows->n, max); i++) {
-		json_t *o = json_object();
-
-		admin_put_text(o, "name", sorted[i].name);
-		admin_put(o, "bytes", sorted[i].used_bytes);
-		admin_put(o, "quota_bytes", sorted[i].quota_bytes);
-		admin_put(o, "files", sorted[i].files);
-		admin_put(o, "files_max", sorted[i].files_max);
-		admin_put(o, "ops_per_second", sorted[i].ops);
-		admin_put(o, "bytes_per_second", sorted[i].bytes);
-		admin_put(o, "throttled_permille", sorted[i].throttled_permille);
-		json_array_append_new(list, o);
-	}
-	mem_free(sorted);
-	return list;
 }

@@ -2,8 +2,6 @@
  * there are any. Pure. */
 #pragma once
 
-#include <jansson.h>
-
 #include "common/base/project.h"
 #include "common/stats/coder.h"
 
@@ -28,4 +26,3 @@ struct project_rows {
 
 bool project_rows_write(struct coder *c, struct hint *h); /* false: it has written nothing */
 void project_rows_read(struct span bytes, struct project_rows *out); /* malformed bytes change nothing */
-json_t *project_rows_json(const struct project_rows *rows, unsigned max); /* the busiest, then the largest */

@@ -6,7 +6,6 @@
 
 #include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/server/admin.h"
 
 #define STARTING_MS 5000
 #define NAMED_MAX 3
@@ -353,30 +352,28 @@ void view_free(struct view *v)
 	mem_free(v);
 }
 
-static void add_incident(json_t *list, struct incident i, project_t project)
+static void add_incident(struct incident i, project_t project, struct arena *a, struct incident_row_list *list)
 {
 	if (!project || incident_narrow(&i, project))
-		json_array_append_new(list, incident_json(&i));
+		incident_append(&i, a, list);
 }
 
-json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max,
-                               project_t project)
+struct incidents_reply monitor_incidents(const struct monitor *m, const struct incidents_request *in,
+                                         unsigned max, project_t project, struct arena *a)
 {
+	const int64_t before_ms = in->has.before_ms ? in->before_ms : INT64_MAX;
 	const struct incident *list[JOURNAL_SLOTS];
-	const unsigned listed = journal_list(m->journal, since_ms, list);
-	json_t *o = json_object(), *incidents = json_array();
+	const unsigned listed = journal_list(m->journal, in->since_ms, list);
+	struct incidents_reply out = {.server = m->self, .led = monitor_led(m)};
 	struct incident ongoing[EPISODES_MAX];
 	const unsigned open = before_ms == INT64_MAX ? episode_ongoing(m, ongoing) : 0;
 	unsigned i = 0;
 
 	for (unsigned k = 0; k < open; k++)
-		add_incident(incidents, ongoing[k], project);
-	for (; i < listed && json_array_size(incidents) < max; i++)
+		add_incident(ongoing[k], project, a, &out.incidents);
+	for (; i < listed && out.incidents.n < max; i++)
 		if (list[i]->began_ms < before_ms)
-			add_incident(incidents, *list[i], project);
-	admin_put(o, "server", m->self);
-	admin_put_bool(o, "led", monitor_led(m));
-	admin_put_bool(o, "more", i < listed);
-	json_object_set_new(o, "incidents", incidents);
-	return o;
+			add_incident(*list[i], project, a, &out.incidents);
+	out.more = i < listed;
+	return out;
 }

@@ -2,6 +2,7 @@
  * thread may read it. All its text is printable UTF-8. Pure. */
 #pragma once
 
+#include "common/admin/verbs/overview.h"
 #include "hint-server/monitor/journal.h"
 #include "hint-server/monitor/projects.h"
 #include "hint-server/monitor/summary.h"
@@ -31,16 +32,6 @@ struct view_host {
 	server_id_t server;
 	unsigned site;
 	struct host_report *report; /* ends after its last image; see host_report_bytes() */
-};
-
-enum view_state {
-	VIEW_WELL,             /* there may be warnings */
-	VIEW_PROBLEM,          /* the leader names one */
-	VIEW_CHECKING,         /* it names none, but has not looked at all that `status` does */
-	VIEW_NO_LEADER,
-	VIEW_CUT_OFF,          /* no leader, and no other site answers */
-	VIEW_STARTING,
-	VIEW_OLD_LEVEL,        /* servers send no reports until the upgrade is finished */
 };
 
 struct view {
@@ -80,10 +71,9 @@ const char *view_kind(unsigned kind); /* "core" */
 void view_free(struct view *v);
 
 /* --- overview.c --- */
-/* For the page, `distcloud top` and `status`; distcloud(8) lists the keys. It has the `rows` busiest
- * images and hypervisors. */
-json_t *view_json(const struct view *v, unsigned rows);
-json_t *incident_json(const struct incident *i);
+/* It has the `rows` busiest images, hypervisors and projects. Both copy their texts to the arena. */
+struct overview view_overview(const struct view *v, unsigned rows, struct arena *a);
+void incident_append(const struct incident *i, struct arena *a, struct incident_row_list *list);
 
 /* --- narrow.c: for a member of that project --- */
 void view_narrow(struct view *v, project_t project);

@@ -106,15 +106,11 @@ static struct MHD_Response *make_metrics(const struct view *v)
 
 static struct MHD_Response *make_overview(const struct view *v)
 {
-	json_t *o = view_json(v, ROWS);
-	char *text = json_dumps(o, JSON_COMPACT);
-	struct MHD_Response *r;
+	LOCAL_ARENA(arena);
+	const struct overview overview = view_overview(v, ROWS, &arena);
+	const char *text = TO_JSON_TEXT(overview, &arena, &overview, JSON_COMPACT);
 
-	CHECK(text);
-	r = response_new(JSON, text, strlen(text));
-	json_decref(o);
-	free(text);
-	return r;
+	return response_new(JSON, text, strlen(text));
 }
 
 /* Old figures must not pass for those of now. */

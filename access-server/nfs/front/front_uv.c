@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "access-server/nfs/wire/portmap.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
@@ -97,19 +98,18 @@ static uint64_t connections(void *self)
 	return listen_stats(self).conns;
 }
 
-static void report(void *self, json_t *o)
+static void report(void *self, struct server_stats *out)
 {
 	struct nfs_front *f = self;
 	struct nfs_stats nfs;
 
 	nfs_get_stats(f->nfs, &nfs);
-	admin_put(o, "refused", listen_stats(f).refused);
-	admin_put(o, "calls", nfs.calls);
-	admin_put(o, "in_flight", nfs.under_way);
-	admin_put(o, "repeated", nfs.repeated);
-	admin_put(o, "reply_cache_bytes", nfs.reply_bytes);
-	admin_put(o, "stale", nfs.stale);
-	admin_put(o, "files_written", nfs.open_files);
+	out->has.nfs = true;
+	out->nfs = (struct stats_nfs){
+		.connections = connections(self), .refused = listen_stats(f).refused, .calls = nfs.calls,
+		.in_flight = nfs.under_way, .repeated = nfs.repeated, .reply_cache_bytes = nfs.reply_bytes,
+		.stale = nfs.stale, .files_written = nfs.open_files,
+	};
 }
 
 static bool has_client(void *self, const uint8_t address[16])

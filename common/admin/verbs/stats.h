@@ -42,7 +42,7 @@ SCHEMA(stats_mount, STATS_MOUNT_FIELDS);
 
 #define STATS_NFS_FIELDS(X) \
 	X(NUMBER, connections) X(NUMBER, refused) X(NUMBER, calls) X(NUMBER, in_flight) X(NUMBER, repeated) \
-	X(NUMBER, reply_cache_bytes) X(NUMBER, stale) X(NUMBER, files_written)
+	X(NUMBER, reply_cache_bytes, DEFAULTED) X(NUMBER, stale) X(NUMBER, files_written)
 SCHEMA(stats_nfs, STATS_NFS_FIELDS);
 
 #define STATS_NBD_FIELDS(X) \

@@ -13,7 +13,8 @@ static void show(const struct cluster_status *status, unsigned level)
 	static struct view v = {.led = true, .state = VIEW_PROBLEM};
 	struct coder c = coder_writer();
 	struct roster_entry *roster;
-	json_t *overview;
+	struct overview overview;
+	LOCAL_ARENA(arena);
 	unsigned n;
 	char *text;
 
@@ -25,12 +26,11 @@ static void show(const struct cluster_status *status, unsigned level)
 	for (const struct roster_entry *e = roster; e < roster + n; e++)
 		printf("%s %" PRIu32 " in %s:%s%s%s\n", view_kind(e->kind), e->id, e->site, e->up ? " up" : "",
 		       e->drained ? " drained" : "", e->lags ? " lags" : "");
-	overview = view_json(&v, 0);
-	CHECK(json_dumpf(overview, stdout, JSON_SORT_KEYS) == 0);
+	overview = view_overview(&v, 0, &arena);
+	fputs(TO_JSON_TEXT(overview, &arena, &overview, JSON_SORT_KEYS), stdout);
 	text = metrics_text(&v);
 	printf("\n%s", text);
 	mem_free(text);
-	json_decref(overview);
 	mem_free(roster);
 	mem_free(c.out);
 }
