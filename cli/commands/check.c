@@ -289,5 +289,6 @@ const struct command command_check = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_network),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(check_result),
 	.run = run_check,
 };

@@ -62,7 +62,7 @@ void ctl_print_moves(const struct status_moves *moves, bool always);
 /* --- top.c --- */
 /* "io" and warnings, if there are statistics. */
 void ctl_add_overview(struct ctl *c, struct cluster_status *status);
-void ctl_print_io(const json_t *with_io);
+void ctl_print_io(const struct io_rates *io);
 
 /* --- incidents.c --- */
 bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms);

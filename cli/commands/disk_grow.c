@@ -3,6 +3,8 @@
 
 #include "cli/host/hardware.h"
 #include "cli/host/system.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/store.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
@@ -14,13 +16,15 @@
 #define PAUSE (100 * NSEC_MSEC)
 #define GAIN_LEAST ((uint64_t)1 << 30) /* the unit of weights in the map */
 
-/* The answer to the verb `grow`. */
-struct store_size {
-	uint64_t total, total_grown;
-	uint64_t capacity; /* as configured; 0: the whole file system */
-	bool large;        /* its format is raised, */
-	bool done;         /* ... and the cluster has its new size */
-};
+#define GROW_RESULT_FIELDS(X) \
+	X(ID, server) \
+	X(FLAG, changed, DOC("the plan and the question go to standard error")) \
+	X(NUMBER, total_before, DOC("bytes")) \
+	X(NUMBER, total, DOC("bytes")) \
+	X(NUMBER, bytes_to_move) \
+	X(NUMBER, memory, DOC("with the index on flash")) \
+	X(NUMBER, memory_spinning, DOC("with the index on a spinning disk"))
+SCHEMA(grow_result, GROW_RESULT_FIELDS);
 
 struct plan {
 	const struct status_server *server;
@@ -51,26 +55,20 @@ static const struct status_server *find_core(const struct ctl *c, const struct c
 	return NULL;
 }
 
-static bool ask_size(struct ctl *c, const struct status_server *server, bool start, struct store_size *out)
+static bool ask_size(struct ctl *c, const struct status_server *server, bool start, struct grow_reply *out)
 {
-	json_t *args = json_pack("{s:b}", "start", start), *reply = NULL;
-	const int rc = ask(c->ask, server->id, server->addr, server->id, "grow", args, c->timeout, &reply);
+	const struct grow_request in = {.start = start};
+	struct admin_refusal refusal;
+	const int rc =
+		CALL_AT(c->ask, server->id, server->addr, server->id, c->timeout, grow, &in, out, &refusal);
 
-	ctl_escape_answer(c, reply);
-	*out = (struct store_size){.total = ctl_number(reply, "total"),
-	                           .total_grown = ctl_number(reply, "total_grown"),
-	                           .capacity = ctl_number(reply, "capacity"),
-	                           .large = json_is_true(json_object_get(reply, "large")),
-	                           .done = json_is_true(json_object_get(reply, "done"))};
 	if (rc == -EREMOTEIO || rc == -EPERM)
 		fail("core server %" PRIu32 " refuses: %s", server->id,
-		     rc == -EPERM ? ask_why(c->ask) : ctl_text(reply, "error"));
+		     rc == -EPERM ? ask_why(c->ask) : ctl_shown(refusal.error));
 	else if (rc < 0)
 		fail("core server %" PRIu32 " at %s does not answer (%s): start it, and repeat "
 		     "this command",
 		     server->id, server->addr, err_text(rc));
-	json_decref(reply);
-	json_decref(args);
 	return rc == 0;
 }
 
@@ -149,13 +147,13 @@ static void print_plan(FILE *f, const struct plan *p)
 	        ctl_size_text(hardware_index_bytes(p->after)));
 }
 
-static void say_no_gain(FILE *f, const struct plan *p, const struct store_size *size)
+static void say_no_gain(FILE *f, const struct plan *p, const struct grow_reply *size)
 {
 	fprintf(f, "nothing to do: core server %" PRIu32 " has %s, ", p->server->id,
-	        ctl_size_text(size->total));
-	if (size->total + GAIN_LEAST > CAPACITY_LARGE_MAX)
+	        ctl_size_text(size->space.total));
+	if (size->space.total + GAIN_LEAST > CAPACITY_LARGE_MAX)
 		fputs("the most that a core server stores\n", f);
-	else if (size->capacity && size->total + GAIN_LEAST > size->capacity)
+	else if (size->capacity && size->space.total + GAIN_LEAST > size->capacity)
 		fputs("the capacity in its configuration. For more, raise that, restart the server, and repeat "
 		      "this command\n",
 		      f);
@@ -163,7 +161,7 @@ static void say_no_gain(FILE *f, const struct plan *p, const struct store_size *
 		fputs("all that its file system gives\n", f);
 }
 
-static bool grow(struct ctl *c, const struct status_server *server, struct store_size *size)
+static bool grow(struct ctl *c, const struct status_server *server, struct grow_reply *size)
 {
 	const nsec_t end = clock_boottime() + c->timeout;
 
@@ -185,15 +183,15 @@ static bool grow(struct ctl *c, const struct status_server *server, struct store
 
 static enum ctl_exit print_result(const struct plan *p, bool changed)
 {
-	json_t *o = json_pack("{s:I, s:b, s:I, s:I, s:I, s:I, s:I}", "server", (json_int_t)p->server->id,
-	                      "changed", changed, "total_before", (json_int_t)p->before, "total",
-	                      (json_int_t)p->after, "bytes_to_move", (json_int_t)p->moves, "memory",
-	                      (json_int_t)memory_for(p->after, true), "memory_spinning",
-	                      (json_int_t)memory_for(p->after, false));
-	const enum ctl_exit code = ctl_print_json(o);
+	const struct grow_result result = {.server = p->server->id,
+	                                   .changed = changed,
+	                                   .total_before = p->before,
+	                                   .total = p->after,
+	                                   .bytes_to_move = p->moves,
+	                                   .memory = memory_for(p->after, true),
+	                                   .memory_spinning = memory_for(p->after, false)};
 
-	json_decref(o);
-	return code;
+	return PRINT_JSON(grow_result, &result);
 }
 
 static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *status,
@@ -201,14 +199,14 @@ static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *statu
 {
 	FILE *f = c->json ? stderr : stdout;
 	struct plan p = {.server = server};
-	struct store_size size;
+	struct grow_reply size;
 
 	if (!ask_size(c, server, false, &size))
 		return CTL_FAILED;
 	if (size.large && !size.done && !grow(c, server, &size)) /* an earlier call was interrupted */
 		return CTL_FAILED;
-	p.before = size.total;
-	p.after = size.total_grown < size.total + GAIN_LEAST ? size.total : size.total_grown;
+	p.before = size.space.total;
+	p.after = size.total_grown < size.space.total + GAIN_LEAST ? size.space.total : size.total_grown;
 	if (p.after == p.before) {
 		say_no_gain(f, &p, &size);
 		return c->json ? print_result(&p, false) : CTL_OK;
@@ -220,11 +218,11 @@ static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *statu
 		return CTL_DEGRADED;
 	if (!grow(c, server, &size))
 		return CTL_FAILED;
-	p.after = size.total;
+	p.after = size.space.total;
 	fprintf(f,
 	        "core server %" PRIu32 " has %s. New files use that at once; distcloud rebalance status says "
 	        "when the others move\n",
-	        server->id, ctl_size_text(size.total));
+	        server->id, ctl_size_text(size.space.total));
 	return c->json ? print_result(&p, true) : CTL_OK;
 }
 
@@ -257,5 +255,6 @@ const struct command command_disk_grow = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(grow_result),
 	.run = run,
 };

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/incidents.h"
 #include "common/base/clock.h"
 
 static bool parse_day(const char *text, time_t now, int64_t *since_ms)
@@ -74,43 +76,37 @@ bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms)
 	return false;
 }
 
-static void print_incident(const json_t *incident)
+#define INCIDENTS_FIELDS(X) X(LIST(incident_row), incidents, BARE, DOC("the oldest first"))
+SCHEMA(incidents_result, INCIDENTS_FIELDS);
+
+static void print_incident(const struct incident_row *incident)
 {
-	const uint64_t began = ctl_number(incident, "began_ms"), ended = ctl_number(incident, "ended_ms");
-	json_t *file;
-	size_t i;
+	const uint64_t began = (uint64_t)incident->began_ms, ended = (uint64_t)incident->ended_ms;
 
 	printf("%s to %s: %s\n", date_text(DATE_SECOND, began),
-	       ended >= 1000 ? date_end_text(began, ended) : "now", ctl_text(incident, "text"));
-	json_array_foreach(json_object_get(incident, "files"), i, file)
-		printf("    %s\n", json_string_value(file));
+	       ended >= 1000 ? date_end_text(began, ended) : "now", incident->text);
+	FOR_EACH_IN(file, &incident->files)
+		printf("    %s\n", file);
 }
 
-/* The oldest first; NULL: no answer. A hint server sends a part of a long list at a time. */
-static json_t *fetch(struct ctl *c, int64_t since_ms)
+/* The oldest first; false: no answer. A hint server sends a part of a long list at a time. */
+static bool fetch(struct ctl *c, int64_t since_ms, struct incident_row_list *out)
 {
-	json_t *all = json_array(), *args = json_pack("{sI}", "since_ms", (json_int_t)since_ms), *one;
-	bool more = true;
-	size_t i;
+	struct incidents_request in = {.since_ms = since_ms};
+	struct incident_row_list newest_first = {0};
+	struct incidents_reply part;
 
-	while (more) {
-		json_t *answer = ctl_ask_monitor(c, "incidents", args),
-		       *part = json_object_get(answer, "incidents");
-
-		if (!answer) {
-			json_decref(all);
-			all = NULL;
-			break;
+	do {
+		if (!CALL_MONITOR(c, incidents, &in, &part))
+			return false;
+		FOR_EACH_IN(one, &part.incidents) {
+			LIST_APPEND(ctl_arena(), &newest_first, one);
+			FIELD_SET(&in, before_ms, one->began_ms);
 		}
-		json_array_foreach(part, i, one) {
-			json_array_insert(all, 0, one);
-			json_object_set(args, "before_ms", json_object_get(one, "began_ms"));
-		}
-		more = json_is_true(json_object_get(answer, "more")) && json_array_size(part) > 0;
-		json_decref(answer);
-	}
-	json_decref(args);
-	return all;
+	} while (part.more && part.incidents.n > 0);
+	for (size_t i = newest_first.n; i > 0; i--)
+		LIST_APPEND(ctl_arena(), out, newest_first.at[i - 1]);
+	return true;
 }
 
 static const struct command_option option_since = {.name = "since", .has_value = true};
@@ -118,27 +114,23 @@ static const struct command_option option_since = {.name = "since", .has_value =
 static enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
 {
 	const char *since = ctl_value(c, &option_since);
-	enum ctl_exit code = CTL_OK;
+	struct incidents_result all = {0};
 	int64_t since_ms = 0;
-	json_t *all, *one;
-	size_t i;
 
 	if (since && !ctl_parse_since(since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms))
 		return fail_with(CTL_USAGE,
 		                 "--since %s: use an age such as 30m, 12h, 7d or 1w, today, yesterday, or a "
 		                 "time such as 22:00, 2030-01-31, \"2030-01-31 22:00\" or 2030-01-31T13:00Z",
 		                 ctl_shown(since));
-	if (!(all = fetch(c, since_ms)))
+	if (!fetch(c, since_ms, &all.incidents))
 		return CTL_FAILED;
 	if (c->json)
-		code = ctl_print_json(all);
-	else if (json_array_size(all) == 0)
+		return PRINT_JSON(incidents_result, &all);
+	if (all.incidents.n == 0)
 		printf("no incidents\n");
-	else
-		json_array_foreach(all, i, one)
-			print_incident(one);
-	json_decref(all);
-	return code;
+	FOR_EACH_IN(one, &all.incidents)
+		print_incident(one);
+	return CTL_OK;
 }
 
 static const char incidents_help[] =
@@ -153,5 +145,6 @@ const struct command command_incidents = {
 	.summary = "stalls and outages, with their causes; --since TIME for the recent ones",
 	.help = incidents_help,
 	.options = OPTIONS(&option_since),
+	.results = RESULT(incidents_result),
 	.run = ctl_incidents,
 };

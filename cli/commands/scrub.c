@@ -1,136 +1,140 @@
 /* scrub, scrub stop and scrub status. */
 #include "cli/commands/commands.h"
 
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/store.h"
+
 #include <stdio.h>
 
-struct scrub_order {
-	json_t *rows;
-	bool failed;
-};
+#define START_ROW_FIELDS(X) X(ID, server) X(TEXT, site) X(FLAG, started)
+SCHEMA(scrub_start_row, START_ROW_FIELDS);
+#define STOP_ROW_FIELDS(X) X(ID, server) X(TEXT, site) X(FLAG, answered) X(FLAG, stopped)
+SCHEMA(scrub_stop_row, STOP_ROW_FIELDS);
+#define REPORT_ROW_FIELDS(X) \
+	X(ID, server) X(TEXT, site) X(FLAG, answered) X(INLINE(scrub_reply), scrub, OPTIONAL)
+SCHEMA(scrub_row, REPORT_ROW_FIELDS);
 
-static void add_start(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+#define RESULT_FIELDS(X, row) X(LOCAL(bool), degraded) X(LIST(row), rows, BARE, DOC("one for each core server"))
+#define STARTS_FIELDS(X) RESULT_FIELDS(X, scrub_start_row)
+SCHEMA(scrub_starts, STARTS_FIELDS);
+#define STOPS_FIELDS(X) RESULT_FIELDS(X, scrub_stop_row)
+SCHEMA(scrub_stops, STOPS_FIELDS);
+#define REPORTS_FIELDS(X) RESULT_FIELDS(X, scrub_row)
+SCHEMA(scrub_reports, REPORTS_FIELDS);
+
+static void add_start(struct ctl *c, const struct status_server *server, struct scrub_reply *answer, void *ctx)
 {
-	struct scrub_order *s = ctx;
+	struct scrub_starts *r = ctx;
 
-	s->failed = s->failed || !answer;
-	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b}", "server", (json_int_t)server->id, "site",
-	                                         server->site, "started", answer != NULL));
+	r->degraded |= !answer;
+	LIST_NEW(ctl_arena(), &r->rows, .server = server->id, .site = server->site, .started = answer != NULL);
 	if (!c->json)
 		printf("core server %" PRIu32 " (%s): %s\n", server->id, server->site,
 		       answer ? "scrub started" : "no answer");
 }
 
-static void add_stop(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+static void add_stop(struct ctl *c, const struct status_server *server, struct scrub_stop_reply *answer,
+                     void *ctx)
 {
-	const bool stopped = json_is_true(json_object_get(answer, "stopped"));
-	struct scrub_order *s = ctx;
+	struct scrub_stops *r = ctx;
 
-	s->failed = s->failed || !answer;
-	json_array_append_new(s->rows, json_pack("{s:I, s:s, s:b, s:b}", "server", (json_int_t)server->id,
-	                                         "site", server->site, "answered", answer != NULL, "stopped",
-	                                         stopped));
+	r->degraded |= !answer;
+	LIST_NEW(ctl_arena(), &r->rows, .server = server->id, .site = server->site, .answered = answer != NULL,
+	         .stopped = answer && answer->stopped);
 	if (!c->json)
 		printf("core server %" PRIu32 " (%s): %s\n", server->id, server->site,
 		       !answer ? "no answer, or it runs an earlier release"
-		       : stopped ? "scrub stopped" : "no scrub was running");
-}
-
-static enum ctl_exit order(struct ctl *c, const char *verb,
-                           void (*add)(struct ctl *, const struct status_server *, json_t *, void *))
-{
-	struct cluster_status *status = ctl_get_status(c);
-	struct scrub_order s = {json_array(), false};
-	enum ctl_exit code = status ? CTL_OK : CTL_FAILED;
-
-	if (status)
-		ctl_ask_all(c, &status->servers, SERVER_CORE, verb, NULL, add, &s);
-	if (status && c->json)
-		code = ctl_print_json(s.rows);
-	json_decref(s.rows);
-	return code == CTL_OK && s.failed ? CTL_DEGRADED : code;
+		       : answer->stopped ? "scrub stopped" : "no scrub was running");
 }
 
 static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
 {
-	return order(c, "scrub", add_start);
+	struct cluster_status *status = ctl_get_status(c);
+	struct scrub_starts r = {0};
+
+	if (!status)
+		return CTL_FAILED;
+	CALL_ALL(c, &status->servers, SERVER_CORE, scrub, NULL, add_start, &r);
+	if (c->json && PRINT_JSON(scrub_starts, &r) != CTL_OK)
+		return CTL_FAILED;
+	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 
 static enum ctl_exit ctl_scrub_stop(struct ctl *c, const char *unused UNUSED)
 {
-	return order(c, "scrub-stop", add_stop);
+	struct cluster_status *status = ctl_get_status(c);
+	struct scrub_stops r = {0};
+
+	if (!status)
+		return CTL_FAILED;
+	CALL_ALL(c, &status->servers, SERVER_CORE, scrub_stop, NULL, add_stop, &r);
+	if (c->json && PRINT_JSON(scrub_stops, &r) != CTL_OK)
+		return CTL_FAILED;
+	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 
-struct scrub_report {
-	json_t *rows;
-	bool attention;
-};
-
-static void add_report(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+static void add_report(struct ctl *c UNUSED, const struct status_server *server, struct scrub_reply *answer,
+                       void *ctx)
 {
-	struct scrub_report *r = ctx;
-	json_t *row = answer ? json_deep_copy(answer) : json_object();
+	struct scrub_reports *r = ctx;
 
-	(void)c;
-	json_object_set_new(row, "server", json_integer((json_int_t)server->id));
-	json_object_set_new(row, "site", json_string(server->site));
-	json_object_set_new(row, "answered", json_boolean(answer != NULL));
-	json_array_append_new(r->rows, row);
-	r->attention = r->attention || !answer || ctl_number(answer, "bad_pages_now") > 0;
+	LIST_NEW(ctl_arena(), &r->rows, .server = server->id, .site = server->site, .answered = answer != NULL,
+	         .scrub = answer ? *answer : (struct scrub_reply){0});
+	r->degraded |= !answer || answer->bad_pages_now > 0;
 }
 
-static const char *cell_state(const json_t *row, const char *key)
+static const char *cell_state(const void *row)
 {
-	if (!json_is_true(json_object_get(row, "answered")))
+	const struct scrub_row *r = row;
+
+	if (!r->answered)
 		return "?";
-	if (json_is_true(json_object_get(row, "stalled")))
+	if (r->scrub.stalled)
 		return "stalled";
-	if (json_is_true(json_object_get(row, "overdue")))
-		return "overdue";
-	return json_is_true(json_object_get(row, key)) ? "running" : "idle";
+	return r->scrub.overdue ? "overdue" : r->scrub.running ? "running" : "idle";
 }
 
 /* Earlier releases do not tell it. */
-static const char *cell_completed(const json_t *row, const char *key)
+static const char *cell_completed(const void *scrub)
 {
-	const uint64_t ms = ctl_number(row, key);
+	const struct scrub_reply *s = scrub;
 
-	if (!json_object_get(row, key))
-		return "?";
-	return ms ? date_text(DATE_MINUTE, ms) : "never";
+	return !s->has.completed_ms ? "?" : s->completed_ms ? date_text(DATE_MINUTE, s->completed_ms) : "never";
 }
 
-static const char *cell_next(const json_t *row, const char *key)
+static const char *cell_next(const void *scrub)
 {
-	return json_object_get(row, key) ? cell_printf("in %s", age_text(AGE_DUE, ctl_number(row, key))) : "-";
+	const struct scrub_reply *s = scrub;
+
+	return s->has.next_in_s ? cell_printf("in %s", age_text(AGE_DUE, s->next_in_s)) : "-";
 }
 
-static const struct column columns[] = {
-	{"ID", 6, 2, cell_number, "server"},
-	{"SITE", -14, 1, ctl_text, "site"},
-	{"SCRUB", -8, 1, cell_state, "running"},
-	{"BLOCKS", 10, 1, cell_number, "blocks_scrubbed"},
-	{"BAD FOUND", 10, 1, cell_number, "bad_pages_found"},
-	{"REPAIRED", 10, 1, cell_number, "repaired"},
-	{"BAD NOW", 10, 2, cell_number, "bad_pages_now"},
-	{"LAST COMPLETE", -16, 2, cell_completed, "completed_ms"},
-	{"NEXT", 0, 0, cell_next, "next_in_s"},
+static const struct table_column columns[] = {
+	{"ID", 6, 2, CELL(scrub_row, server)},
+	{"SITE", -14, 1, CELL(scrub_row, site)},
+	{"SCRUB", -8, 1, .cell = cell_state},
+	{"BLOCKS", 10, 1, CELL(scrub_row, scrub.blocks_scrubbed)},
+	{"BAD FOUND", 10, 1, CELL(scrub_row, scrub.bad_pages_found)},
+	{"REPAIRED", 10, 1, CELL(scrub_row, scrub.repaired)},
+	{"BAD NOW", 10, 2, CELL(scrub_row, scrub.bad_pages_now)},
+	{"LAST COMPLETE", -16, 2, CELL_BY(cell_completed, scrub_row, scrub)},
+	{"NEXT", 0, 0, CELL_BY(cell_next, scrub_row, scrub)},
 	{0},
 };
 
 static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	struct scrub_report r = {json_array(), false};
-	enum ctl_exit code = status ? CTL_OK : CTL_FAILED;
+	struct scrub_reports r = {0};
 
-	if (status)
-		ctl_ask_all(c, &status->servers, SERVER_CORE, "scrub-report", NULL, add_report, &r);
-	if (status && c->json)
-		code = ctl_print_json(r.rows);
-	else if (status)
-		table_print(columns, r.rows);
-	json_decref(r.rows);
-	return code == CTL_OK && r.attention ? CTL_DEGRADED : code;
+	if (!status)
+		return CTL_FAILED;
+	CALL_ALL(c, &status->servers, SERVER_CORE, scrub_report, NULL, add_report, &r);
+	if (!c->json)
+		table_print_list(columns, &r.rows);
+	if (c->json && PRINT_JSON(scrub_reports, &r) != CTL_OK)
+		return CTL_FAILED;
+	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 
 static const char scrub_help[] =
@@ -144,6 +148,7 @@ const struct command command_scrub = {
 	.summary = "verify every stored page on every core server, in the background",
 	.help = scrub_help,
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(scrub_starts),
 	.run = ctl_scrub,
 };
 
@@ -154,6 +159,7 @@ const struct command command_scrub_stop = {
 	        "Ends the scrub on every core server that runs one. Its next one begins a period later,\n"
 	        "at the start of the disk. Exit code 1 if a server did not answer.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(scrub_stops),
 	.run = ctl_scrub_stop,
 };
 
@@ -165,5 +171,6 @@ const struct command command_scrub_status = {
 	        "found and repaired since that began, and how many wait. Also when the last complete scrub\n"
 	        "ended, and when the next one begins. Exit code 1 if pages wait or a server did not answer.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(scrub_reports),
 	.run = ctl_scrub_status,
 };

@@ -1,6 +1,8 @@
 /* server show: asks one server for its counters. */
 #include "cli/commands/commands.h"
 
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 
 #include <stdio.h>
@@ -23,62 +25,51 @@ static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 	return addr;
 }
 
-static const char *cell_value(const json_t *row, const char *key)
-{
-	const json_t *value = json_object_get(row, key);
-
-	if (json_is_boolean(value))
-		return json_is_true(value) ? "yes" : "no";
-	return json_is_string(value) ? ctl_text(row, key) : cell_number(row, key);
-}
-
-static const struct column columns[] = {
-	{NULL, -10, 1, ctl_text, "section"},
-	{NULL, -16, 1, ctl_text, "key"},
-	{NULL, 0, 0, cell_value, "value"},
-	{0},
-};
-
-static void add_counters(json_t *rows, const char *section, json_t *counters)
+static void print_section(const char *section, json_t *counters)
 {
 	const char *key;
 	json_t *value;
 
-	json_object_foreach(counters, key, value)
-		if (!json_is_object(value) && !json_is_array(value))
-			json_array_append_new(rows, json_pack("{s:s, s:s, s:O}", "section", section, "key", key,
-			                                      "value", value));
+	json_object_foreach(counters, key, value) {
+		if (json_is_object(value) || json_is_array(value))
+			continue;
+		printf("%-10s %-16s ", section, key);
+		if (json_is_boolean(value))
+			puts(json_is_true(value) ? "yes" : "no");
+		else if (json_is_string(value))
+			puts(json_string_value(value));
+		else
+			printf("%" PRIu64 "\n", (uint64_t)json_integer_value(value));
+	}
 }
 
-static void print_stats(json_t *stats)
+/* The table is only another notation of the JSON, so it has the counters of any release. */
+static void print_stats(const struct ctl *c, const struct server_stats *stats)
 {
-	json_t *rows = json_array(), *counters;
+	json_t *all = arena_take_json(ctl_arena(), TO_JSON(server_stats, stats)), *counters;
 	const char *section;
 
-	add_counters(rows, "", stats);
-	json_object_foreach(stats, section, counters)
-		add_counters(rows, section, counters);
-	table_print(columns, rows);
-	json_decref(rows);
+	ctl_escape_answer(c, all);
+	print_section("", all);
+	json_object_foreach(all, section, counters)
+		print_section(section, counters);
 }
 
 /* Asks again and again: the server may be busy, or just starting. */
-static int ask_on(struct ctl *c, server_id_t id, const char *addr, nsec_t end, json_t **stats)
+static int ask_on(struct ctl *c, server_id_t id, const char *addr, nsec_t end, struct server_stats *stats)
 {
 	int rc;
 
 	for (;;) {
-		rc = ask(c->ask, id, addr, id, "stats", NULL, MIN(ANSWERS_WITHIN, c->timeout), stats);
-		if (rc == 0 || rc == -EPERM || clock_boottime() >= end)
+		rc = CALL_AT(c->ask, id, addr, id, MIN(ANSWERS_WITHIN, c->timeout), stats, NULL, stats, NULL);
+		if (rc == 0 || rc == -EPERM || rc == -EBADMSG || clock_boottime() >= end)
 			return rc;
-		json_decref(*stats);
-		*stats = NULL;
 		ask_pause(c->ask, PAUSE);
 	}
 }
 
 /* Hint servers are in the configuration, and answer without a leader. If one does not, it may have moved. */
-static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats)
+static int ask_server(struct ctl *c, server_id_t id, char **addr, struct server_stats *stats)
 {
 	nsec_t now = clock_boottime(), end = now + c->timeout;
 	bool relay = false;
@@ -89,16 +80,14 @@ static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats
 		if (c->config->hint[h].id == id)
 			*addr = strdup(c->config->hint[h].addr);
 	rc = *addr ? ask_on(c, id, *addr, MIN(end, now + ANSWERS_WITHIN), stats) : -EHOSTUNREACH;
-	if (rc == 0 || rc == -EPERM)
+	if (rc == 0 || rc == -EPERM || rc == -EBADMSG)
 		return rc;
-	json_decref(*stats);
-	*stats = NULL;
 	moved = rc == -EHOSTUNREACH ? ask_address(c, id, &relay) : NULL;
 	if (moved) {
 		free(*addr);
 		*addr = moved;
 	}
-	if (relay && (*stats = ctl_ask_relayed(c, id, "stats", NULL)))
+	if (relay && CALL_RELAYED(c, id, stats, NULL, stats))
 		return 0;
 	return *addr ? ask_on(c, id, *addr, end, stats) : -ENOENT;
 }
@@ -107,13 +96,12 @@ static enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 {
 	char *end, *addr = NULL;
 	unsigned long id = strtoul(text, &end, 10);
-	json_t *stats = NULL;
+	struct server_stats stats;
 	int rc;
 
 	if (*end != '\0' || id == 0 || id > UINT32_MAX)
 		return fail_with(CTL_USAGE, "%s is no server's number; see distcloud server list", text);
 	rc = ask_server(c, (server_id_t)id, &addr, &stats);
-	ctl_escape_answer(c, stats);
 	if (!addr)
 		return CTL_FAILED;
 	if (rc == -EPERM)
@@ -121,10 +109,9 @@ static enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 	else if (rc < 0)
 		fail("server %lu at %s does not answer (%s); does it run?", id, addr, err_text(rc));
 	else if (c->json)
-		ctl_print_json(stats);
+		PRINT_JSON(server_stats, &stats);
 	else
-		print_stats(stats);
-	json_decref(stats);
+		print_stats(c, &stats);
 	free(addr);
 	return rc < 0 ? CTL_FAILED : CTL_OK;
 }
@@ -138,5 +125,6 @@ const struct command command_server_show = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(server_stats),
 	.run = ctl_server_show,
 };

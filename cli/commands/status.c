@@ -207,14 +207,15 @@ static void print_remedies(const struct cluster_status *status)
 
 static void print_backup(const struct cluster_status *status)
 {
-	const json_t *b = status_section(status, "backup"), *nightly = status_section(status, "guest_backups");
+	const struct catalog_copies *b = &status->backup;
+	const json_t *nightly = status_section(status, "guest_backups");
 	const uint64_t guests = ctl_number(nightly, "guests"), jobs = ctl_number(nightly, "jobs");
 
-	if (ctl_number(b, "time_ms"))
+	if (b->time_ms)
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
-		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, ctl_number(b, "age_seconds")),
-		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
-	else if (b)
+		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, b->age_seconds),
+		       b->copies, b->core_servers);
+	else if (status->has.backup)
 		puts("backup:   no core server has a backup of the catalog yet");
 	if (nightly)
 		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
@@ -243,8 +244,8 @@ static void print_status(const struct cluster_status *status)
 		printf("catalog:  %s of %s\n", ctl_size_text(status->catalog_used),
 		       ctl_size_text(status->catalog_bytes));
 	print_backup(status);
-	if (status_section(status, "io"))
-		ctl_print_io(status->other);
+	if (status->has.io)
+		ctl_print_io(&status->io);
 	if (status->has.safety)
 		printf("safety:   %s\n", status->safety);
 	durability_print_status(status);

@@ -2,10 +2,10 @@
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "common/base/mem.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/overview.h"
 #include "common/stats/histogram.h"
 #include "cli/output/screen_sys.h"
 
@@ -14,85 +14,75 @@
 #define HEAD_LINES 2
 #define TEXT_BYTES 1024
 
-static uint64_t io_number(const json_t *row, const char *kind, const char *key)
-{
-	return ctl_number(json_object_get(json_object_get(row, "io"), kind), key);
-}
-
 /* Lives as long as a cell of a table. */
-static const char *latency_text(const json_t *row, const char *kind)
+static const char *latency_text(const void *rate)
 {
-	const double ms = (double)io_number(row, kind, "latency_us") / 1000;
+	const struct io_rate *r = rate;
+	const double ms = (double)r->latency_us / 1000;
 
-	return io_number(row, kind, "ops") ? cell_printf("%.*f ms", ms < 1 ? 2 : ms < 100, ms) : "-";
+	return r->ops ? cell_printf("%.*f ms", ms < 1 ? 2 : ms < 100, ms) : "-";
 }
 
-static uint64_t ops_of(const json_t *row)
+static uint64_t ops_of(const struct io_rates *io)
 {
-	return io_number(row, "read", "ops") + io_number(row, "write", "ops") + io_number(row, "flush", "ops");
+	return io->read.ops + io->write.ops + io->flush.ops;
 }
 
-static const char *io_text(const json_t *o)
+static const char *io_text(const struct io_rates *io)
 {
-	static const char *const kinds[][2] = {{"read", "reads"}, {"write", "writes"}, {"flush", "flushes"}};
+	static const char *const kinds[] = {"reads", "writes", "flushes"};
+	const struct io_rate *const rates[] = {&io->read, &io->write, &io->flush};
 	static char text[TEXT_BYTES];
 	const char *joint = "";
-	int len = snprintf(text, sizeof(text), "I/O:      %s", ops_of(o) ? "" : "none");
+	int len = snprintf(text, sizeof(text), "I/O:      %s", ops_of(io) ? "" : "none");
 
 	for (unsigned k = 0; k < ARRAY_LEN(kinds); k++) {
-		const char *kind = kinds[k][0];
-		const uint64_t bytes = io_number(o, kind, "bytes");
+		const uint64_t bytes = rates[k]->bytes;
 
-		if (io_number(o, kind, "ops") == 0)
+		if (rates[k]->ops == 0)
 			continue;
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s%" PRIu64 " %s/s, %s%s%s each",
-		                joint, io_number(o, kind, "ops"), kinds[k][1],
-		                bytes ? ctl_size_text(bytes) : "", bytes ? "/s, " : "", latency_text(o, kind));
+		                joint, rates[k]->ops, kinds[k],
+		                bytes ? ctl_size_text(bytes) : "", bytes ? "/s, " : "", latency_text(rates[k]));
 		joint = "; ";
 	}
 	return text;
 }
 
-void ctl_print_io(const json_t *o)
+void ctl_print_io(const struct io_rates *io)
 {
-	puts(io_text(o));
+	puts(io_text(io));
 }
 
 void ctl_add_overview(struct ctl *c, struct cluster_status *status)
 {
 	const struct status_server *leader = status_find(status, status->leader);
-	json_t *overview = leader ? ctl_ask_server(c, leader, "overview", NULL) : NULL;
-	const struct cluster_status *more = status_from_json(status->arena,
-		json_pack("{s:O*, s:O*}", "warnings", json_object_get(overview, "monitor_warnings"), "checks",
-		          json_object_get(overview, "monitor_checks")));
+	struct overview overview;
 
-	status_take(status, "io", json_incref(json_object_get(overview, "io")));
-	status_take(status, "backup", json_incref(json_object_get(overview, "backup")));
-	FOR_EACH_IN(warning, &more->warnings)
+	if (!leader || !CALL_SERVER(c, leader, overview, NULL, &overview))
+		return;
+	FIELD_SET(status, io, overview.io);
+	FIELD_SET(status, backup, overview.backup);
+	FOR_EACH_IN(warning, &overview.monitor_warnings)
 		LIST_APPEND(status->arena, &status->warnings, warning);
-	FOR_EACH_IN(check, &more->checks)
-		LIST_APPEND(status->arena, &status->checks, check);
-	json_decref(overview);
+	FOR_EACH_IN(check, &overview.monitor_checks)
+		FROM_JSON(status_problem, status->arena, check->decoded_from,
+		          LIST_NEW(status->arena, &status->checks, 0));
 }
 
-static const char *cell_bytes(const json_t *row, const char *key)
-{
-	return ctl_size_text(io_number(row, key, "bytes"));
-}
-
-static const char *cell_ops(const json_t *row, const char *key UNUSED)
+static const char *cell_ops(const void *row)
 {
 	return cell_printf("%" PRIu64, ops_of(row));
 }
 
 /* The name follows, in the room that the screen has left. */
-static const struct column columns[] = {
-	{"read/s", 9, 1, cell_bytes, "read"},
-	{"written/s", 9, 1, cell_bytes, "write"},
-	{"ops/s", 6, 1, cell_ops, NULL},
-	{"read", 7, 1, latency_text, "read"},
-	{"write", 7, 1, latency_text, "write"},
-	{"flush", 7, 2, latency_text, "flush"},
+static const struct table_column columns[] = {
+	{"read/s", 9, 1, CELL_SIZE(io_rates, read.bytes)},
+	{"written/s", 9, 1, CELL_SIZE(io_rates, write.bytes)},
+	{"ops/s", 6, 1, .cell = cell_ops},
+	{"read", 7, 1, CELL_BY(latency_text, io_rates, read)},
+	{"write", 7, 1, CELL_BY(latency_text, io_rates, write)},
+	{"flush", 7, 2, CELL_BY(latency_text, io_rates, flush)},
 	{0},
 };
 
@@ -100,128 +90,120 @@ static const struct column columns[] = {
 static size_t print_head(struct screen *s, const char *what, unsigned tables)
 {
 	const unsigned share = s->lines / (tables + 1);
-	char *titles = table_line(columns, NULL), line[TEXT_BYTES];
 
-	snprintf(line, sizeof(line), "%s%s", titles, what);
-	mem_free(titles);
 	screen_line(s, "");
-	screen_line(s, line);
+	screen_line(s, arena_printf(ctl_arena(), "%s%s", table_row_text(columns, NULL), what));
 	return MIN(share > HEAD_LINES ? share - HEAD_LINES : 1, ROWS_MAX);
 }
 
 /* The name gives way to the tail, but only so far. A path loses its beginning. */
-static void print_row(struct screen *s, const json_t *row, const char *name, const char *tail, bool path)
+static void print_row(struct screen *s, const struct io_rates *io, const char *name, const char *tail,
+                      bool path)
 {
-	char *numbers = table_line(columns, row), cut[TEXT_BYTES], line[3 * TEXT_BYTES];
+	const char *numbers = table_row_text(columns, io);
+	char cut[TEXT_BYTES], line[3 * TEXT_BYTES];
 	unsigned room;
 
 	room = s->columns - MIN(s->columns, screen_width(numbers));
 	room -= MIN(screen_width(tail), room - room / 5 * 3);
 	snprintf(line, sizeof(line), "%s%s%s", numbers, screen_cut(cut, sizeof(cut), name, room, path), tail);
-	mem_free(numbers);
 	screen_line(s, line);
 }
 
-static void print_images(struct screen *s, const json_t *images)
+static void print_images(struct screen *s, const struct overview_image_list *images)
 {
 	const size_t rows = print_head(s, "image", 2);
 	char tail[TEXT_BYTES];
 
-	for (size_t i = 0; i < MIN(json_array_size(images), rows); i++) {
-		const json_t *image = json_array_get(images, i);
+	for (size_t i = 0; i < MIN(images->n, rows); i++) {
+		const struct overview_image *image = images->at[i];
 
-		snprintf(tail, sizeof(tail), " on %s%s", ctl_text(image, "hypervisor"),
-		         json_is_true(json_object_get(image, "nbd")) ? ", by NBD" : "");
-		print_row(s, image, ctl_text(image, "path"), tail, true);
+		snprintf(tail, sizeof(tail), " on %s%s", image->client.hypervisor,
+		         image->nbd ? ", by NBD" : "");
+		print_row(s, &image->client.io, image->path, tail, true);
 	}
 }
 
-static void print_hypervisors(struct screen *s, const json_t *hypervisors)
+static void print_hypervisors(struct screen *s, const struct overview_host_list *hypervisors)
 {
 	const size_t rows = print_head(s, "hypervisor", 1);
 	char name[TEXT_BYTES], tail[64];
 
-	for (size_t i = 0; i < MIN(json_array_size(hypervisors), rows); i++) {
-		const json_t *h = json_array_get(hypervisors, i);
+	for (size_t i = 0; i < MIN(hypervisors->n, rows); i++) {
+		const struct overview_host *h = hypervisors->at[i];
 
-		snprintf(name, sizeof(name), "%s in %s", ctl_text(h, "hypervisor"), ctl_text(h, "site"));
-		if (!json_is_true(json_object_get(h, "up")))
+		snprintf(name, sizeof(name), "%s in %s", h->client.hypervisor, h->client.site);
+		if (!h->up)
 			snprintf(tail, sizeof(tail), ", not heard");
-		else if (json_is_true(json_object_get(h, "nfs")))
-			snprintf(tail, sizeof(tail), ", NFS client of %" PRIu64, ctl_number(h, "server"));
+		else if (h->nfs)
+			snprintf(tail, sizeof(tail), ", NFS client of %" PRIu32, h->client.server);
 		else
 			snprintf(tail, sizeof(tail), ", load %.1f, %zu guests",
-			         (double)ctl_number(h, "load_milli") / 1000,
-			         json_array_size(json_object_get(h, "guests")));
-		if (ctl_number(h, "nbd_clients"))
+			         (double)h->load_milli / 1000, h->guests.n);
+		if (h->nbd_clients)
 			snprintf(tail + strlen(tail), sizeof(tail) - strlen(tail), ", %" PRIu64 " NBD disks",
-			         ctl_number(h, "nbd_clients"));
-		print_row(s, h, name, tail, false);
+			         h->nbd_clients);
+		print_row(s, &h->client.io, name, tail, false);
 	}
 }
 
-static int busiest_first(const void *a, const void *b)
+static uint64_t weight_of(const struct io_rates *io)
 {
-	const json_t *const *s[2] = {a, b};
-	uint64_t weight[2];
-
-	for (unsigned i = 0; i < 2; i++)
-		weight[i] = io_number(*s[i], "read", "bytes") + io_number(*s[i], "write", "bytes") +
-		            ops_of(*s[i]) * IO_OP_WEIGHT;
-	if (weight[0] != weight[1])
-		return weight[0] > weight[1] ? -1 : 1;
-	return ctl_number(*s[0], "id") < ctl_number(*s[1], "id") ? -1 : 1;
+	return io->read.bytes + io->write.bytes + ops_of(io) * IO_OP_WEIGHT;
 }
 
-static void print_servers(struct screen *s, const json_t *servers)
+static int busiest_first(const void *left, const void *right)
 {
-	const json_t *sorted[SERVERS_MAX] = {0};
-	const size_t n = MIN(json_array_size(servers), (size_t)SERVERS_MAX);
+	const struct overview_server *a = left, *b = right;
+
+	if (weight_of(&a->io) != weight_of(&b->io))
+		return weight_of(&a->io) > weight_of(&b->io) ? -1 : 1;
+	return a->id < b->id ? -1 : 1;
+}
+
+static void print_servers(struct screen *s, struct overview_server_list *servers)
+{
 	const size_t rows = print_head(s, "server (core, hint: disk)", 0);
 	char name[TEXT_BYTES];
 
-	for (size_t i = 0; i < n; i++)
-		sorted[i] = json_array_get(servers, i);
-	qsort(sorted, n, sizeof(const json_t *), busiest_first);
-	for (size_t i = 0; i < MIN(n, rows); i++) {
-		snprintf(name, sizeof(name), "%s %" PRIu64 " in %s", ctl_text(sorted[i], "kind"),
-		         ctl_number(sorted[i], "id"), ctl_text(sorted[i], "site"));
-		print_row(s, sorted[i], name,
-		          json_is_true(json_object_get(sorted[i], "up")) ? "" : ", not heard", false);
+	list_sort(servers, busiest_first);
+	for (size_t i = 0; i < MIN(servers->n, rows); i++) {
+		const struct overview_server *server = servers->at[i];
+
+		snprintf(name, sizeof(name), "%s %" PRIu32 " in %s",
+		         FIELD_TEXT_OF(overview_server, server, kind), server->id, server->site);
+		print_row(s, &server->io, name, server->up ? "" : ", not heard", false);
 	}
 }
 
-static void print_top(const json_t *o, bool terminal)
+static void print_top(struct overview *o, bool terminal)
 {
 	struct screen s = screen_begin(terminal);
 
-	screen_words(&s, ctl_text(o, "sentence"));
-	screen_words(&s, io_text(o));
-	print_images(&s, json_object_get(o, "images"));
-	print_hypervisors(&s, json_object_get(o, "hypervisors"));
-	print_servers(&s, json_object_get(o, "servers"));
+	screen_words(&s, o->sentence);
+	screen_words(&s, io_text(&o->io));
+	print_images(&s, &o->images);
+	print_hypervisors(&s, &o->hypervisors);
+	print_servers(&s, &o->servers);
 }
 
 static enum ctl_exit ctl_top(struct ctl *c, const char *unused UNUSED)
 {
 	const bool refreshes = !c->json && isatty(STDOUT_FILENO);
-	enum ctl_exit code = CTL_OK;
+	const struct overview_request in = {.rows = ROWS_MAX};
 
 	do {
-		json_t *args = json_pack("{si}", "rows", (int)ROWS_MAX);
-		json_t *o = ctl_ask_monitor(c, "overview", args);
+		CTL_ARENA_SCOPE;
+		struct overview o;
 
-		json_decref(args);
-		if (!o)
+		if (!CALL_MONITOR(c, overview, &in, &o))
 			return CTL_FAILED;
 		if (c->json)
-			code = ctl_print_json(o);
-		else
-			print_top(o, refreshes);
-		json_decref(o);
+			return PRINT_JSON(overview, &o);
+		print_top(&o, refreshes);
 		fflush(stdout);
 	} while (refreshes && !screen_pause(c->ask, REFRESH));
-	return code;
+	return CTL_OK;
 }
 
 static const char top_help[] =
@@ -234,5 +216,6 @@ const struct command command_top = {
 	.words = "top",
 	.summary = "the busiest images, hypervisors and servers, refreshed",
 	.help = top_help,
+	.results = RESULT(overview),
 	.run = ctl_top,
 };

@@ -1,7 +1,9 @@
 #include "cli/host/hardware.h"
 
 #include "cli/host/system.h"
+#include "cli/rpc/call.h"
 #include "cli/rpc/rpc.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
 #include "core-server/notes.h"
@@ -174,18 +176,17 @@ static void take_newer(struct notes *newest, const char *dir)
 static void ask_for_limit(const char *config_path, const struct config *core, struct hardware_disk *d)
 {
 	struct ctl c = {.config = core, .config_path = config_path};
-	json_t *stats = NULL;
+	struct server_stats stats;
 
 	d->silent = true;
 	if (!files_in_use(core->directory) || ask_new(&c.ask, core->cluster, config_path, NULL) < 0)
 		return;
 	log_init("distcloud", LOG_ERROR);
 	ctl_load_keys(&c);
-	if (ask(c.ask, core->id, core->listen, core->id, "stats", NULL, ANSWERS_WITHIN, &stats) == 0) {
-		d->limit = MAX(ctl_number(stats, "capacity_limit"), CAPACITY_MAX);
+	if (CALL_AT(c.ask, core->id, core->listen, core->id, ANSWERS_WITHIN, stats, NULL, &stats, NULL) == 0) {
+		d->limit = MAX(stats.capacity_limit, CAPACITY_MAX);
 		d->silent = false;
 	}
-	json_decref(stats);
 	ask_free(c.ask);
 	mem_free(c.keys);
 }

@@ -5,6 +5,8 @@
 #include "cli/host/ownership.h"
 
 #include "cli/host/system.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/stats.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,24 +20,19 @@ static bool may_run(const struct status_server *entry)
 	return server_runs(entry) || entry->state == SERVER_BLANK;
 }
 
-static bool is_same_process(const json_t *a, const json_t *b)
+static bool is_same_process(const struct server_stats *a, const struct server_stats *b)
 {
-	return ctl_number(json_object_get(a, "session"), "id") ==
-	               ctl_number(json_object_get(b, "session"), "id") &&
-	       llabs((long long)(ctl_number(a, "up_seconds") - ctl_number(b, "up_seconds"))) <=
-	               ASKED_WITHIN_SECONDS;
+	return a->session.id == b->session.id &&
+	       llabs((long long)(a->up_seconds - b->up_seconds)) <= ASKED_WITHIN_SECONDS;
 }
 
 /* `stats`: its answer through the cluster. */
-static bool answers_here(struct ctl *c, server_id_t id, const json_t *stats)
+static bool answers_here(struct ctl *c, server_id_t id, const struct server_stats *stats)
 {
-	json_t *own = NULL;
-	const bool same =
-		ask(c->ask, id, ctl_text(stats, "address"), id, "stats", NULL, ANSWERS_WITHIN, &own) == 0 &&
-		is_same_process(stats, own);
+	struct server_stats own;
 
-	json_decref(own);
-	return same;
+	return CALL_AT(c->ask, id, stats->address, id, ANSWERS_WITHIN, stats, NULL, &own, NULL) == 0 &&
+	       is_same_process(stats, &own);
 }
 
 static bool was_last_here(const struct config *server, const struct status_server *entry)
@@ -49,14 +46,15 @@ static enum ownership of_server(struct ctl *c, const struct config *server, cons
 	unsigned answers = 0;
 
 	for (unsigned i = 0; i < ATTEMPTS && may_run(entry); i++) {
-		json_t *stats = ctl_ask_relayed(c, server->id, "stats", NULL);
-		const bool far = stats && !host_has_address(ctl_text(stats, "address"));
-		const bool here = stats && !far && answers_here(c, server->id, stats);
+		struct server_stats stats;
 
-		answers += stats != NULL;
-		json_decref(stats);
-		if (far || here)
-			return far ? OWNED_ELSEWHERE : OWNED_HERE;
+		if (!CALL_RELAYED(c, server->id, stats, NULL, &stats))
+			continue;
+		if (!host_has_address(stats.address))
+			return OWNED_ELSEWHERE;
+		if (answers_here(c, server->id, &stats))
+			return OWNED_HERE;
+		answers++;
 	}
 	if (answers == ATTEMPTS && !files_in_use(server->directory))
 		return OWNED_ELSEWHERE;

@@ -63,7 +63,7 @@ void ports_open(struct network_found *f);
 void ports_close(struct network_found *f); /* sets ELSEWHERE for each ticket that has not arrived */
 
 /* --- network_tcp.c --- */
-void network_judge_tcp(const struct network_found *f, json_t *network, struct report *r);
+void network_judge_tcp(const struct network_found *f, struct report *r);
 
 /* --- network_report.c --- */
 void network_report(const struct network_found *f, struct report *r);

@@ -5,6 +5,9 @@
  * Loss is what TCP had to send again. One question at a time is too little to fill a link. */
 #include "cli/network/network_private.h"
 
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/probe.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/net/reach_sys.h"
@@ -27,6 +30,7 @@ struct line {
 	struct keyring keys; /* a copy, since a server may send a newer trust */
 	server_id_t id;
 	const char *addr;
+	struct arena arena; /* for replies, since ctl_arena() belongs to the main thread */
 };
 
 /* NULL if the system gives no event loop. */
@@ -52,32 +56,31 @@ static struct line *line_open(const struct network_plan *p, server_id_t id, cons
 
 static void line_close(struct line *l)
 {
-	if (l)
-		ask_free(l->ask);
+	if (!l)
+		return;
+	ask_free(l->ask);
+	arena_free(&l->arena);
 	mem_free(l);
 }
 
-/* Takes over `args`. NULL: no answer, or a refusal. */
-static json_t *line_ask(struct line *l, const char *verb, json_t *args, nsec_t timeout)
+/* Returns as ask(), or -EBADMSG. *out is set only with 0, and lasts until the line is closed. */
+static int line_ask(struct line *l, const struct admin_verb *verb, const void *in, void *out, nsec_t timeout)
 {
-	json_t *reply = NULL;
-	const int rc = l ? ask(l->ask, l->id, l->addr, l->id, verb, args, timeout, &reply) : -ENOMEM;
+	LOCAL_ARENA(a);
+	json_t *args = in ? arena_take_json(&a, schema_encode(verb->request(), in, true)) : NULL, *reply = NULL;
+	const int rc = l ? ask(l->ask, l->id, l->addr, l->id, verb->name, args, timeout, &reply) : -ENOMEM;
 
-	json_decref(args);
-	if (rc == 0)
-		return reply;
-	json_decref(reply);
-	return NULL;
+	arena_take_json(&a, reply);
+	return rc == 0 && !schema_decode(verb->reply(), &l->arena, reply, out) ? -EBADMSG : rc;
 }
 
 /* That many bytes go each way. */
-static json_t *echo(struct line *l, unsigned bytes, nsec_t timeout)
+static bool echo(struct line *l, unsigned bytes, nsec_t timeout, struct probe_reply *out)
 {
-	char *pad = memset(mem_new(bytes + 1), '.', bytes);
-	json_t *args = json_pack("{s:i, s:s}", "want", (int)bytes, "pad", pad);
+	LOCAL_ARENA(a);
+	const struct probe_request in = {.want = bytes, .pad = memset(arena_alloc(&a, bytes + 1), '.', bytes)};
 
-	mem_free(pad);
-	return line_ask(l, "probe", args, timeout);
+	return line_ask(l, VERB_CALL(probe, &in, out), timeout) == 0;
 }
 
 /* --- one server --- */
@@ -85,12 +88,11 @@ static json_t *echo(struct line *l, unsigned bytes, nsec_t timeout)
 bool probe_runs_here(const struct network_plan *p, const struct network_server *own)
 {
 	struct line *l = line_open(p, own->id, own->listen, SMALL_SEGMENT);
-	json_t *reply = NULL;
-	const int rc = l ? ask(l->ask, l->id, l->addr, l->id, "stats", NULL, ANSWER_WITHIN, &reply) : -ENOMEM;
+	struct server_stats reply;
+	const int rc = line_ask(l, VERB_CALL(stats, NULL, &reply), ANSWER_WITHIN);
 	/* It may have no certificate yet, or this command none. */
 	const bool runs = rc == 0 || (rc == -EPERM && ask_reason(l->ask) == HELLO_NO_UNCERTIFIED);
 
-	json_decref(reply);
 	line_close(l);
 	return runs;
 }
@@ -99,7 +101,7 @@ void probe_server(void *other_found)
 {
 	struct other_found *o = other_found;
 	const struct network_server *s = o->server;
-	json_t *reply = NULL;
+	struct probe_reply reply;
 	struct line *l;
 
 	o->ask_rc = NOT_TRIED;
@@ -107,10 +109,9 @@ void probe_server(void *other_found)
 	if (o->connect_rc < 0)
 		return;
 	l = line_open(o->plan, s->id, s->addr, SMALL_SEGMENT);
-	o->ask_rc = l ? ask(l->ask, s->id, s->addr, s->id, "probe", NULL, ANSWER_WITHIN, &reply) : -ENOMEM;
+	o->ask_rc = line_ask(l, VERB_CALL(probe, NULL, &reply), ANSWER_WITHIN);
 	if (o->ask_rc == -EPERM)
 		snprintf(o->why, sizeof(o->why), "%s", ask_why(l->ask));
-	json_decref(reply);
 	line_close(l);
 }
 
@@ -120,20 +121,20 @@ void probe_server(void *other_found)
 static bool measure_times(struct machine_found *m, struct line *l)
 {
 	nsec_t took[ROUND_TRIPS], quickest = NSEC_NEVER;
+	struct probe_reply reply;
 
 	for (int i = -1; i < ROUND_TRIPS; i++) { /* the first one waits for the connection */
 		const nsec_t began = clock_boottime();
-		json_t *reply = echo(l, 0, ANSWER_WITHIN);
+		const bool answered = echo(l, 0, ANSWER_WITHIN, &reply);
 		const nsec_t rtt = clock_boottime() - began;
 		const uint64_t wall = clock_wall() - (uint64_t)rtt / 2;
 
-		if (!reply)
+		if (!answered)
 			return false;
 		if (rtt < quickest)
-			m->clock_ahead = (nsec_t)(ctl_number(reply, "wall_us") * 1000 - wall);
+			m->clock_ahead = (nsec_t)(reply.wall_us * 1000 - wall);
 		quickest = MIN(quickest, rtt);
 		took[MAX(i, 0)] = rtt;
-		json_decref(reply);
 	}
 	m->rtt = sync_time_median(took, ROUND_TRIPS);
 	return true;
@@ -144,23 +145,21 @@ static void measure_loss(struct machine_found *m, struct line *l, struct reach_p
 	const nsec_t end = clock_boottime() + LOSS_FOR;
 
 	for (bool last = false; !last;) {
-		json_t *reply;
+		struct probe_reply reply;
 
 		/* An answer has the counts of those before it. */
 		last = m->packets[0] >= LOSS_PACKETS || clock_boottime() >= end;
-		reply = echo(l, last ? 0 : LOSS_PAD_BYTES, ANSWER_WITHIN);
-		if (!reply)
+		if (!echo(l, last ? 0 : LOSS_PAD_BYTES, ANSWER_WITHIN, &reply))
 			return;
 		ask_get_path(l->ask, l->id, path);
 		m->packets[0] = path->packets;
 		m->lost[0] = path->lost;
-		m->packets[1] = ctl_number(reply, "packets");
-		m->lost[1] = ctl_number(reply, "lost");
-		m->tcp.send_bytes = ctl_number(reply, "send_buffer");
-		m->tcp.receive_bytes = ctl_number(reply, "receive_buffer");
-		if (json_is_string(json_object_get(reply, "congestion")))
-			snprintf(m->tcp.congestion, TCP_NAME_BYTES, "%s", ctl_text(reply, "congestion"));
-		json_decref(reply);
+		m->packets[1] = reply.packets;
+		m->lost[1] = reply.lost;
+		m->tcp.send_bytes = reply.send_buffer;
+		m->tcp.receive_bytes = reply.receive_buffer;
+		if (reply.has.congestion)
+			snprintf(m->tcp.congestion, TCP_NAME_BYTES, "%s", reply.congestion);
 	}
 }
 
@@ -171,17 +170,13 @@ static void measure_loss(struct machine_found *m, struct line *l, struct reach_p
 static unsigned try_mtu(const struct machine_found *m, unsigned mtu, unsigned header_bytes, nsec_t patience)
 {
 	struct line *l = line_open(m->all->plan, m->asked->id, m->asked->addr, mtu - header_bytes);
-	json_t *full = echo(l, 2 * mtu, patience + 8 * m->rtt);
-	json_t *after = full ? echo(l, 0, ANSWER_WITHIN) : NULL;
+	struct probe_reply reply = {0};
 	struct reach_path path = {0};
 
-	if (after)
+	if (echo(l, 2 * mtu, patience + 8 * m->rtt, &reply) && echo(l, 0, ANSWER_WITHIN, &reply))
 		ask_get_path(l->ask, l->id, &path);
-	mtu = MIN(path.packet_bytes, (unsigned)ctl_number(after, "packet_bytes"));
-	json_decref(full);
-	json_decref(after);
 	line_close(l);
-	return mtu;
+	return MIN(path.packet_bytes, (unsigned)reply.packet_bytes);
 }
 
 static void measure_mtu(struct machine_found *m, const struct reach_path *path)
@@ -210,42 +205,43 @@ static void measure_mtu(struct machine_found *m, const struct reach_path *path)
 
 /* --- what the other machine does --- */
 
-static json_t *job_of(const struct machine_found *m, unsigned i)
+/* These two return false if they have to be called again. */
+static bool poll_reach(struct machine_found *m, struct line *l, unsigned i)
 {
 	const struct own_found *own = &m->all->own[i];
+	struct probe_job job = {.ticket = m->ticket + 1 + i, .addr = m->all->plan->own[i].addr};
+	struct probe_result result;
 
-	if (own->fd < 0 && !own->runs)
-		return NULL;
-	return json_pack("{s:I, s:s, s:b}", "ticket", (json_int_t)(m->ticket + 1 + i), "addr",
-	                 m->all->plan->own[i].addr, "say", own->fd >= 0);
+	FIELD_SET(&job, say, own->fd >= 0);
+	if ((own->fd < 0 && !own->runs) || line_ask(l, VERB_CALL(reach, &job, &result), ANSWER_WITHIN) != 0)
+		return true;
+	if (result.done)
+		m->reach_rc[i] = -(int)(result.error & 0xfff);
+	return result.done;
 }
 
-/* Takes over `args`. False: ask again. *rc and *sync are set once it is done. */
-static bool poll_job(struct line *l, const char *verb, json_t *args, int *rc, nsec_t *sync)
+static bool poll_sync_time(struct machine_found *m, struct line *l)
 {
-	json_t *reply = args ? line_ask(l, verb, args, ANSWER_WITHIN) : NULL;
-	const bool done = json_is_true(json_object_get(reply, "done")), over = done || !reply;
+	const struct probe_job job = {.ticket = m->ticket};
+	struct probe_result result;
 
-	if (done)
-		*rc = -(int)(ctl_number(reply, "errno") & 0xfff);
-	if (done && sync && *rc == 0)
-		*sync = MAX((nsec_t)(ctl_number(reply, "sync_us") & UINT32_MAX) * 1000, 1);
-	json_decref(reply);
-	return over;
+	if (line_ask(l, VERB_CALL(sync_time, &job, &result), ANSWER_WITHIN) != 0)
+		return true;
+	if (result.done && result.error == 0)
+		m->sync = MAX((nsec_t)(result.sync_us & UINT32_MAX) * 1000, 1);
+	return result.done;
 }
 
 static void run_jobs(struct machine_found *m, struct line *l)
 {
 	const nsec_t end = clock_boottime() + JOB_WITHIN;
 	bool over[CONFIG_HERE_MAX] = {0}, synced = m->asked->kind != SERVER_CORE, all = false;
-	int rc;
 
 	while (!all && clock_boottime() < end) {
-		synced = synced || poll_job(l, "sync-time", json_pack("{s:I}", "ticket", (json_int_t)m->ticket),
-		                            &rc, &m->sync);
+		synced = synced || poll_sync_time(m, l);
 		all = synced;
 		for (unsigned i = 0; i < m->all->plan->owns; i++) {
-			over[i] = over[i] || poll_job(l, "reach", job_of(m, i), &m->reach_rc[i], NULL);
+			over[i] = over[i] || poll_reach(m, l, i);
 			all &= over[i];
 		}
 		ask_pause(l->ask, POLL_EVERY);

@@ -3,7 +3,6 @@
 
 #include "common/base/mem.h"
 #include "common/net/reach_sys.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 
@@ -17,14 +16,6 @@
 static double ms(nsec_t time)
 {
 	return (double)time / NSEC_MSEC;
-}
-
-static json_t *new_row(json_t *network, const char *list)
-{
-	json_t *row = json_object();
-
-	(void)json_array_append_new(json_object_get(network, list), row);
-	return row;
 }
 
 static const char *why_unreached(int rc)
@@ -52,7 +43,8 @@ static const char *remedy(int rc)
 
 /* --- this machine --- */
 
-static void say_disk(const struct network_server *s, const struct own_found *own, json_t *row, struct report *r)
+static void say_disk(const struct network_server *s, const struct own_found *own, struct checked_own *row,
+                     struct report *r)
 {
 	if (own->sync_rc < 0) {
 		report_say(r, own->sync_rc == -EACCES ? REPORT_WARNING : REPORT_ERROR,
@@ -60,7 +52,7 @@ static void say_disk(const struct network_server *s, const struct own_found *own
 		           own->sync_rc == -EACCES ? "; run this as root" : "");
 		return;
 	}
-	admin_put(row, "sync_us", (uint64_t)own->sync.median / 1000);
+	FIELD_SET(row, sync_us, (uint64_t)own->sync.median / 1000);
 	report_line(r, "disk      %s syncs in %.2f ms", s->directory, ms(own->sync.median));
 	if (own->sync.in_memory)
 		report_say(r, REPORT_WARNING, "%s is in memory, and a restart of this machine empties it: "
@@ -110,11 +102,10 @@ static void say_nat(const struct network_found *f, struct report *r)
 		           "firewall", all);
 }
 
-static void say_port(const struct network_found *f, unsigned i, json_t *row, struct report *r)
+static void say_port(const struct network_found *f, unsigned i, struct checked_own *row, struct report *r)
 {
 	const struct network_server *s = &f->plan->own[i];
 	const int fd = f->own[i].fd;
-	json_t *unreached = json_array();
 	unsigned reached = 0;
 
 	for (const struct machine_found *m = f->machine; m < f->machine + f->machines; m++) {
@@ -126,15 +117,14 @@ static void say_port(const struct network_found *f, unsigned i, json_t *row, str
 			           m->host, m->asked->site, s->addr);
 		if (rc >= 0)
 			continue;
-		(void)json_array_append_new(unreached, admin_text(m->host));
+		LIST_APPEND(ctl_arena(), &row->unreached_from, report_text(m->host));
 		if (seems_behind_nat(f, i))
 			continue;
 		report_say(r, REPORT_ERROR, "%s in %s cannot reach this machine's %s server at %s: %s; %s",
 		           m->host, m->asked->site, config_kind_name(s->kind), s->addr, why_unreached(rc),
 		           remedy(rc));
 	}
-	admin_put(row, "reached_from", reached);
-	(void)json_object_set_new(row, "unreached_from", unreached);
+	row->reached_from = reached;
 	if (fd >= 0 || f->own[i].runs)
 		report_line(r, "port      %s of the %s server is reached from %u of %u machines", s->addr,
 		            config_kind_name(s->kind), reached, f->machines);
@@ -148,31 +138,27 @@ static void say_port(const struct network_found *f, unsigned i, json_t *row, str
 		report_say(r, REPORT_ERROR, "cannot listen on %s: %s", s->listen, err_text(fd));
 }
 
-static void say_own(const struct network_found *f, unsigned i, json_t *row, struct report *r)
+static void say_own(const struct network_found *f, unsigned i, struct report *r)
 {
 	const struct network_server *s = &f->plan->own[i];
+	struct checked_own *row = LIST_NEW(ctl_arena(), &r->result.network.own, .id = s->id, .kind = s->kind,
+	                                   .addr = report_text(s->addr), .runs = f->own[i].runs);
 
-	admin_put(row, "id", s->id);
-	admin_put_text(row, "kind", config_kind_name(s->kind));
-	admin_put_text(row, "addr", s->addr);
-	admin_put_bool(row, "runs", f->own[i].runs);
 	say_port(f, i, row, r);
 	say_disk(s, &f->own[i], row, r);
 }
 
 /* --- the others --- */
 
-static void say_other(const struct other_found *o, json_t *row, struct report *r)
+static void say_other(const struct other_found *o, struct report *r)
 {
 	const struct network_server *s = o->server;
 	const enum report_level level = s->down ? REPORT_WARNING : REPORT_ERROR;
 	char *who = mem_printf("%s server %" PRIu32 " in %s at %s", config_kind_name(s->kind), s->id, s->site,
 	                       s->addr);
 
-	admin_put(row, "id", s->id);
-	admin_put_text(row, "addr", s->addr);
-	admin_put_bool(row, "reached", o->connect_rc == 0);
-	admin_put_bool(row, "answers", o->ask_rc == 0);
+	LIST_NEW(ctl_arena(), &r->result.network.others, .id = s->id, .addr = report_text(s->addr),
+	         .reached = o->connect_rc == 0, .answers = o->ask_rc == 0);
 	if (o->connect_rc < 0)
 		report_say(r, level, "this machine cannot reach %s: %s; %s", who, why_unreached(o->connect_rc),
 		           s->down ? "the cluster misses it, too" : remedy(o->connect_rc));
@@ -210,30 +196,29 @@ static void judge_link(const struct machine_found *m, struct report *r)
 		           m->asked->site, ms(m->rtt));
 }
 
-static void say_machine(const struct machine_found *m, json_t *row, struct report *r)
+static void say_machine(const struct machine_found *m, struct report *r)
 {
 	char mtu[16] = "?", sync[32] = "";
+	struct checked_machine *row =
+		LIST_NEW(ctl_arena(), &r->result.network.machines, .host = report_text(m->host),
+		         .site = report_text(m->asked->site));
 
-	admin_put_text(row, "host", m->host);
-	admin_put_text(row, "site", m->asked->site);
 	if (!m->measured) {
 		report_say(r, REPORT_ERROR, "%s in %s has stopped answering: the link loses very many packets, "
 		           "or the machine hangs", m->host, m->asked->site);
 		return;
 	}
-	admin_put(row, "rtt_us", (uint64_t)m->rtt / 1000);
-	admin_put(row, "least_rtt_us", (uint64_t)m->least_rtt / 1000);
-	admin_put(row, "packets_to", m->packets[0]);
-	admin_put(row, "lost_to", m->lost[0]);
-	admin_put(row, "packets_from", m->packets[1]);
-	admin_put(row, "lost_from", m->lost[1]);
-	admin_put(row, "mtu", m->mtu);
-	admin_put_bool(row, "black_hole", m->black_hole);
-	(void)json_object_set_new(row, "clock_ahead_ms", json_integer(m->clock_ahead / NSEC_MSEC));
+	row->has.link = true;
+	row->link = (struct checked_link){
+		.rtt_us = (uint64_t)m->rtt / 1000, .least_rtt_us = (uint64_t)m->least_rtt / 1000,
+		.packets_to = m->packets[0], .lost_to = m->lost[0],
+		.packets_from = m->packets[1], .lost_from = m->lost[1],
+		.mtu = m->mtu, .black_hole = m->black_hole, .clock_ahead_ms = m->clock_ahead / NSEC_MSEC,
+	};
 	if (m->mtu)
 		snprintf(mtu, sizeof(mtu), "%u", m->mtu);
 	if (m->sync) {
-		admin_put(row, "sync_us", (uint64_t)m->sync / 1000);
+		FIELD_SET(row, sync_us, (uint64_t)m->sync / 1000);
 		snprintf(sync, sizeof(sync), ", sync %.2f ms", ms(m->sync));
 	}
 	report_line(r, "machine   %s in %s: round trip %.1f ms, loss %.1f %% there and %.1f %% back, MTU %s, "
@@ -333,7 +318,7 @@ static unsigned per_second(nsec_t time)
 }
 
 /* A file has replicas in its home and in two other sites, which depend on the file. A commit waits for two. */
-static void say_commits(const struct network_found *f, json_t *network, struct report *r)
+static void say_commits(const struct network_found *f, struct report *r)
 {
 	nsec_t *far = mem_new_array(f->machines + 1, sizeof(*far)), best = 0, worst = 0;
 	unsigned n = 0;
@@ -348,8 +333,8 @@ static void say_commits(const struct network_found *f, json_t *network, struct r
 	mem_free(far);
 	if (!best || (n == 0 && r->worst > REPORT_NOTICE && f->plan->others > 0))
 		return; /* the other sites may be what was not measured */
-	admin_put(network, "commits_best", per_second(best));
-	admin_put(network, "commits_worst", per_second(worst));
+	FIELD_SET(&r->result.network, commits_best, per_second(best));
+	FIELD_SET(&r->result.network, commits_worst, per_second(worst));
 	if (per_second(worst) * 10 >= per_second(best) * 9)
 		report_line(r, "databases here will commit about %u times a second", per_second(best));
 	else
@@ -359,17 +344,15 @@ static void say_commits(const struct network_found *f, json_t *network, struct r
 
 void network_report(const struct network_found *f, struct report *r)
 {
-	json_t *network = json_pack("{s:[], s:[], s:[]}", "own", "others", "machines");
-
-	(void)json_object_set_new(r->root, "network", network);
+	r->result.has.network = true;
 	for (unsigned i = 0; i < f->plan->others; i++)
-		say_other(&f->other[i], new_row(network, "others"), r);
+		say_other(&f->other[i], r);
 	for (unsigned i = 0; i < f->machines; i++)
-		say_machine(&f->machine[i], new_row(network, "machines"), r);
+		say_machine(&f->machine[i], r);
 	for (unsigned i = 0; i < f->plan->owns; i++)
-		say_own(f, i, new_row(network, "own"), r);
+		say_own(f, i, r);
 	say_nat(f, r);
-	network_judge_tcp(f, network, r);
+	network_judge_tcp(f, r);
 	judge_clocks(f, r);
-	say_commits(f, network, r);
+	say_commits(f, r);
 }

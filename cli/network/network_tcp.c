@@ -5,7 +5,6 @@
 #include "cli/network/network_private.h"
 
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #define RATE_USUAL 200e6 /* bits a second */
 #define RATE_FAST 1e9
@@ -59,11 +58,10 @@ static void judge_buffers(const char *whose, const struct tcp_settings *tcp, con
 	judge_buffer(whose, "tcp_rmem", tcp->receive_bytes, m, r);
 }
 
-static void put_settings(json_t *o, const char *congestion, const struct tcp_settings *tcp)
+static struct checked_tcp settings_of(const char *congestion, const struct tcp_settings *tcp)
 {
-	admin_put_text(o, "congestion", congestion);
-	admin_put(o, "send_buffer", tcp->send_bytes);
-	admin_put(o, "receive_buffer", tcp->receive_bytes);
+	return (struct checked_tcp){.congestion = report_text(congestion), .send_buffer = tcp->send_bytes,
+	                            .receive_buffer = tcp->receive_bytes};
 }
 
 static void judge_other(const struct machine_found *m, struct report *r)
@@ -78,17 +76,16 @@ static void judge_other(const struct machine_found *m, struct report *r)
 	mem_free(whose);
 }
 
-void network_judge_tcp(const struct network_found *f, json_t *network, struct report *r)
+void network_judge_tcp(const struct network_found *f, struct report *r)
 {
 	const struct machine_found *farthest = NULL;
 
-	put_settings(network, f->tcp.bbr_rc == 0 ? TCP_BBR : f->tcp.congestion, &f->tcp);
+	r->result.network.tcp = settings_of(f->tcp.bbr_rc == 0 ? TCP_BBR : f->tcp.congestion, &f->tcp);
 	for (unsigned i = 0; i < f->machines; i++) {
 		const struct machine_found *m = &f->machine[i];
 
 		if (m->tcp.congestion[0])
-			put_settings(json_array_get(json_object_get(network, "machines"), i), m->tcp.congestion,
-			             &m->tcp);
+			r->result.network.machines.at[i]->tcp = settings_of(m->tcp.congestion, &m->tcp);
 		if (!m->measured || strcmp(m->asked->site, f->plan->site) == 0)
 			continue;
 		judge_other(m, r);

@@ -2,15 +2,10 @@
 
 #include "common/base/text.h"
 #include "common/config/front_keys.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 
 #define TEXT_BYTES (3 * CONFIG_PATH_MAX + 1024) /* a line has up to three paths */
-
-static const char *const level_key[] = {
-	[REPORT_NOTICE] = "notices", [REPORT_WARNING] = "warnings", [REPORT_ERROR] = "errors",
-};
 
 /* In a buffer that lives until the next call. */
 PRINTF(1, 0) static const char *escaped(const char *fmt, va_list ap)
@@ -31,24 +26,14 @@ void report_line(const struct report *r, const char *fmt, ...)
 	va_end(ap);
 }
 
-static json_t *new_list(json_t *o, const char *key)
+const char *report_text(const char *text)
 {
-	(void)json_object_set_new(o, key, json_array());
-	return json_object_get(o, key);
-}
-
-static json_t *new_entry(json_t *list)
-{
-	(void)json_array_append_new(list, json_object());
-	return json_array_get(list, json_array_size(list) - 1);
+	return arena_text(ctl_arena(), text);
 }
 
 void report_begin(struct report *r, const char *path, bool json)
 {
-	*r = (struct report){.path = path, .json = json, .root = json_object()};
-	admin_put_text(r->root, "file", path);
-	for (unsigned i = 0; i < ARRAY_LEN(level_key); i++)
-		(void)new_list(r->root, level_key[i]);
+	*r = (struct report){.path = path, .json = json, .result.file = report_text(path)};
 }
 
 enum ctl_exit report_end(struct report *r)
@@ -56,52 +41,39 @@ enum ctl_exit report_end(struct report *r)
 	static const enum ctl_exit code[] = {
 		[REPORT_NOTICE] = CTL_OK, [REPORT_WARNING] = CTL_DEGRADED, [REPORT_ERROR] = CTL_FAILED,
 	};
-	enum ctl_exit printed = r->json ? ctl_print_json(r->root) : CTL_OK;
+	enum ctl_exit printed = r->json ? PRINT_JSON(check_result, &r->result) : CTL_OK;
 
-	json_decref(r->root);
 	return MAX(printed, code[r->worst]);
-}
-
-static bool has_said(const struct report *r, enum report_level level, const char *text)
-{
-	const json_t *one;
-	size_t i;
-
-	json_array_foreach(json_object_get(r->root, level_key[level]), i, one)
-		if (strcmp(json_string_value(one), text) == 0)
-			return true;
-	return false;
 }
 
 /* What is a warning for the cluster can be an error for a server of this machine, in the same words. */
 void report_say(struct report *r, enum report_level level, const char *fmt, ...)
 {
+	struct text_list *const said[] = {&r->result.notices, &r->result.warnings, &r->result.errors};
 	const char *text;
 	va_list ap;
 
 	va_start(ap, fmt);
 	text = escaped(fmt, ap);
 	va_end(ap);
-	if (has_said(r, level, text))
+	if (texts_have(said[level], text))
 		return;
-	if (!has_said(r, REPORT_WARNING, text) && !has_said(r, REPORT_ERROR, text))
+	if (!texts_have(said[REPORT_WARNING], text) && !texts_have(said[REPORT_ERROR], text))
 		fail("%s", text);
-	(void)json_array_append_new(json_object_get(r->root, level_key[level]), admin_text(text));
+	LIST_APPEND(ctl_arena(), said[level], report_text(text));
 	r->worst = MAX(r->worst, level);
 }
 
-static void add_site(const struct report *r, json_t *o, const struct map_site *site)
+static void add_site(struct report *r, const struct map_site *site)
 {
 	char all[SITE_PREFIXES_MAX * (PREFIX_TEXT_MAX + 1)] = "", prefix[PREFIX_TEXT_MAX];
-	json_t *prefixes;
+	struct checked_site *row =
+		LIST_NEW(ctl_arena(), &r->result.sites, .id = site->id, .name = report_text(site->name));
 	size_t len = 0;
 
-	admin_put(o, "id", site->id);
-	admin_put_text(o, "name", site->name);
-	prefixes = new_list(o, "prefixes");
 	for (unsigned i = 0; i < site->prefixes; i++) {
 		prefix_format(&site->prefix[i], prefix);
-		(void)json_array_append_new(prefixes, json_string(prefix));
+		LIST_APPEND(ctl_arena(), &row->prefixes, report_text(prefix));
 		len += (size_t)snprintf(all + len, sizeof(all) - len, " %s", prefix);
 	}
 	report_line(r, "site      %s, id %u:%s", site->name, site->id, all);
@@ -109,47 +81,30 @@ static void add_site(const struct report *r, json_t *o, const struct map_site *s
 
 void report_cluster(struct report *r, const struct config *c)
 {
-	json_t *o = json_object(), *list;
-
-	(void)json_object_set_new(o, "id", json_sprintf("%" PRIu64, c->cluster)); /* may have all 64 bits */
-	admin_put_text(o, "name", c->name);
-	(void)json_object_set_new(r->root, "cluster", o);
+	r->result.cluster.id = arena_printf(ctl_arena(), "%" PRIu64, c->cluster);
+	r->result.cluster.name = report_text(c->name);
+	r->result.has.sites = r->result.has.hints = r->result.has.servers = true;
 	report_line(r, "cluster   %s, id %" PRIu64, c->name, c->cluster);
-	list = new_list(r->root, "sites");
 	for (unsigned i = 0; i < c->sites; i++)
-		add_site(r, new_entry(list), &c->site[i]);
-	list = new_list(r->root, "hints");
+		add_site(r, &c->site[i]);
 	for (unsigned i = 0; i < c->hints; i++) {
 		const struct config_hint *h = &c->hint[i];
 
-		o = new_entry(list);
-		admin_put(o, "id", h->id);
-		admin_put_text(o, "addr", h->addr);
-		admin_put_text(o, "site", h->site ? config_site_name(c, h->site) : "");
-		admin_put_bool(o, "vote", h->vote);
+		LIST_NEW(ctl_arena(), &r->result.hints, .id = h->id, .addr = report_text(h->addr),
+		         .site = h->site ? report_text(config_site_name(c, h->site)) : "", .vote = h->vote);
 		report_line(r, "hint      %" PRIu32 " at %s, in %s%s", h->id, h->addr,
 		            config_site_name(c, h->site),
 		            h->vote ? "" : ", vote = no in this file (status shows who votes today)");
 	}
-	(void)new_list(r->root, "servers");
 }
 
 static void add_server(struct report *r, const struct config *c, const char *name, const char *file)
 {
-	json_t *o = new_entry(json_object_get(r->root, "servers"));
-
-	admin_put(o, "id", c->id);
-	admin_put_text(o, "name", name);
-	admin_put_text(o, "kind", config_kind_name(c->kind));
-	admin_put_text(o, "site", config_site_name(c, c->own_site));
-	admin_put_text(o, "addr", c->listen);
-	admin_put_text(o, "advertise", c->advertise);
-	admin_put_text(o, "directory", c->directory);
-	if (c->data_directory[0])
-		admin_put_text(o, "data_directory", c->data_directory);
-	admin_put_text(o, "mount", c->mount);
-	admin_put_bool(o, "nfs", c->nfs);
-	admin_put_text(o, "file", file);
+	LIST_NEW(ctl_arena(), &r->result.servers, .id = c->id, .name = report_text(name), .kind = c->kind,
+	         .site = report_text(config_site_name(c, c->own_site)), .addr = report_text(c->listen),
+	         .advertise = report_text(c->advertise), .directory = report_text(c->directory),
+	         .data_directory = report_text(c->data_directory), .mount = report_text(c->mount),
+	         .nfs = c->nfs, .file = report_text(file));
 }
 
 static void say_advertised(const struct report *r, const struct config *c)

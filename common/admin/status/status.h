@@ -3,6 +3,7 @@
  * Most of its fields are optional: an earlier release sends fewer, and a project's member gets fewer. */
 #pragma once
 
+#include "common/admin/status/monitored.h"
 #include "common/admin/status/names.h"
 #include "common/admin/status/table.h"
 #include "common/admin/verbs/stats.h"
@@ -198,6 +199,8 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, files_crowded, JSON_KEY("files.crowded"), OPTIONAL) \
 	X(FLAG, partial, JSON_KEY("files.partial"), OPTIONAL, DOC("unexamined files may have more problems")) \
 	X(LIST(status_file), attention, JSON_KEY("files.attention"), OPTIONAL, DOC("the first 20")) \
+	X(OBJECT(io_rates), io, OPTIONAL) \
+	X(OBJECT(catalog_copies), backup, OPTIONAL) \
 	X(OBJECT(status_moves), moves, OPTIONAL) \
 	X(TEXT, safety, JSON_KEY("safety.text"), OPTIONAL, DOC("the cost of the next failure")) \
 	X(NUMBER, copies, JSON_KEY("safety.copies"), OPTIONAL, DOC("of a new file, as are the next two")) \

@@ -8,8 +8,13 @@
 SCHEMA(probe_request, PROBE_REQUEST_FIELDS);
 #define PROBE_REPLY_FIELDS(X) \
 	X(NUMBER, wall_us) \
-	X(NUMBER, packets) X(NUMBER, lost) X(NUMBER, packet_bytes) X(TEXT, congestion, DEFAULTED) \
-		X(NUMBER, send_buffer, DEFAULTED) X(NUMBER, receive_buffer, DEFAULTED) X(TEXT, pad)
+	X(NUMBER, packets) \
+	X(NUMBER, lost) \
+	X(NUMBER, packet_bytes) \
+	X(TEXT, congestion, DEFAULTED) \
+	X(NUMBER, send_buffer, DEFAULTED) \
+	X(NUMBER, receive_buffer, DEFAULTED) \
+	X(TEXT, pad)
 SCHEMA(probe_reply, PROBE_REPLY_FIELDS);
 ADMIN_VERB(probe, "probe", probe_request, probe_reply, .level = LEVEL_PROBES);
 

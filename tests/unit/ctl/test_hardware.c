@@ -15,15 +15,14 @@ static const char *findings(const struct hardware *h)
 	static const char *const words[] = {"disk grow core2", "at most 128.0 TiB", "can hold two",
 	                                    "or 2 %",          "0.25 GiB for each", "move-index core2"};
 	static char letters[16];
-	const json_t *text;
 	struct report r;
-	size_t i, n = 0;
+	size_t n = 0;
 
 	report_begin(&r, "conf", false);
 	hardware_judge(h, &r);
-	json_array_foreach(json_object_get(r.root, "notices"), i, text)
+	FOR_EACH_IN(text, &r.result.notices)
 		for (unsigned k = 0; k < ARRAY_LEN(words); k++)
-			if (strstr(json_string_value(text), words[k]))
+			if (strstr(text, words[k]))
 				letters[n++] = "gltsmi"[k];
 	letters[n] = '\0';
 	cr_assert_eq(report_end(&r), CTL_OK);
