@@ -189,9 +189,9 @@ static void print_releases(const struct cluster_status *status)
 	       known > status->level ? "; the upgrade is not finished: see distcloud upgrade" : "");
 }
 
-static void print_snapshots(const json_t *snapshots)
+static void print_snapshots(const struct status_snapshots *snapshots)
 {
-	const uint64_t bytes = ctl_number(snapshots, "retained_bytes"), n = ctl_number(snapshots, "schedules");
+	const uint64_t bytes = snapshots->retained_bytes, n = snapshots->schedules;
 
 	if (bytes || n)
 		printf("retained: %s for snapshots and clones, with all copies; %" PRIu64 " schedule%s\n",
@@ -208,8 +208,7 @@ static void print_remedies(const struct cluster_status *status)
 static void print_backup(const struct cluster_status *status)
 {
 	const struct catalog_copies *b = &status->backup;
-	const json_t *nightly = status_section(status, "guest_backups");
-	const uint64_t guests = ctl_number(nightly, "guests"), jobs = ctl_number(nightly, "jobs");
+	const uint64_t guests = status->guest_backups.guests, jobs = status->guest_backups.jobs;
 
 	if (b->time_ms)
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
@@ -217,7 +216,7 @@ static void print_backup(const struct cluster_status *status)
 		       b->copies, b->core_servers);
 	else if (status->has.backup)
 		puts("backup:   no core server has a backup of the catalog yet");
-	if (nightly)
+	if (status->has.guest_backups)
 		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
 		       guests, guests == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
 }
@@ -249,7 +248,7 @@ static void print_status(const struct cluster_status *status)
 	if (status->has.safety)
 		printf("safety:   %s\n", status->safety);
 	durability_print_status(status);
-	print_snapshots(status_section(status, "snapshots"));
+	print_snapshots(&status->snapshots);
 	trash_print_status(status);
 	print_attention(status);
 	ctl_print_moves(&status->moves, false);

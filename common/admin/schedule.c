@@ -1,6 +1,7 @@
 /* The value of a schedule's attribute is one line: "DIR KEEP TURN STATE WHY". */
 #include "common/admin/schedule.h"
 
+#include "common/admin/status/snapshots.h"
 #include "common/base/text.h"
 
 #include <inttypes.h>
@@ -11,9 +12,7 @@
 
 const char *schedule_period_word(enum schedule_period period)
 {
-	static const char *const words[SCHEDULE_PERIODS] = {"hour", "day", "week"};
-
-	return words[period];
+	return schedule_period_name(period);
 }
 
 unsigned schedule_period_seconds(enum schedule_period period)
@@ -25,10 +24,7 @@ unsigned schedule_period_seconds(enum schedule_period period)
 
 const char *schedule_state_word(enum schedule_state state)
 {
-	static const char *const words[SCHEDULE_STATES] = {"ok",    "skipped",    "failed", "stopped",
-	                                                   "clock", "incomplete", "holding"};
-
-	return words[state];
+	return schedule_state_name(state);
 }
 
 enum schedule_state schedule_state_at(const struct schedule *s, uint64_t now_s)

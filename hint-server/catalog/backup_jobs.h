@@ -2,8 +2,7 @@
  * its mount, which only root can write, and which outlives the guests' directories. The catalog treats it as
  * any other attribute.
  *
- * The value is JSON: "path", "machine", "state" (scheduled, ok, incomplete, failed), "time_ms", "guests",
- * "why", and what the command needs to find the job's snapshots. */
+ * The value is a struct backup_job_record as JSON. */
 #pragma once
 
 #include "common/admin/limits.h"

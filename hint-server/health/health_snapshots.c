@@ -1,6 +1,5 @@
 /* Snapshots in the status: the space that they hold, those that are damaged, schedules that take none, and
  * rollbacks that were interrupted. */
-#include "common/server/admin.h"
 #include "hint-server/catalog/schedules.h"
 #include "hint-server/health/health.h"
 
@@ -17,9 +16,8 @@ struct cases {
 struct tally {
 	struct hint *h;
 	uint64_t now_s;
-	unsigned all;
 	struct cases in_state[SCHEDULE_STATES], unattended, local;
-	json_t *named;
+	struct cluster_status *status;
 };
 
 static const char *path_of(struct hint *h, uint64_t in, const char *file, char out[SCHEDULE_PATH_BYTES])
@@ -40,22 +38,22 @@ static void add_case(struct cases *cases, const struct schedule *s)
 static void count(void *ctx, const struct schedule *s)
 {
 	struct tally *t = ctx;
+	struct status_snapshots *out = &t->status->snapshots;
 	const enum schedule_state state = schedule_state_at(s, t->now_s);
 	char path[SCHEDULE_PATH_BYTES];
 
 	if (!schedule_is_live(t->h->catalog, s->dir))
 		return;
-	t->all++;
+	out->schedules++;
 	add_case(state == SCHEDULE_STOPPED && s->of_cluster ? &t->unattended : &t->in_state[state], s);
 	if (!s->of_cluster)
 		add_case(&t->local, s);
-	if (state == SCHEDULE_OK || json_array_size(t->named) == SCHEDULES_NAMED_MAX)
+	if (state == SCHEDULE_OK || out->attention.n == SCHEDULES_NAMED_MAX)
 		return;
 	path_of(t->h, s->dir, s->file, path);
-	(void)json_array_append_new(t->named, json_pack("{s:o, s:s, s:s, s:o}", "path", admin_path(path),
-	                                                "every", schedule_period_word(s->period), "state",
-	                                                schedule_state_word(state), "why",
-	                                                admin_text(schedule_why_at(s, t->now_s))));
+	LIST_NEW(t->status->arena, &out->attention, .path = arena_text(t->status->arena, path),
+	         .every = s->period, .state = state,
+	         .why = status_keep(t->status, schedule_why_at(s, t->now_s)));
 }
 
 static void judge(struct cluster_status *status, const struct tally *t, const struct cases *cases,
@@ -143,14 +141,13 @@ static uint64_t retained(struct hint *h)
 
 void health_judge_snapshots(struct hint *h, struct cluster_status *status, project_t project)
 {
-	struct tally t = {.h = h, .now_s = clocks_time_s(h)};
-	json_t *o;
+	struct tally t = {.h = h, .now_s = clocks_time_s(h), .status = status};
 
 	if (catalog_level(h->catalog) < LEVEL_SNAPSHOTS)
 		return;
 	judge_damaged(h, status, project);
 	judge_rollbacks(h, status, project);
-	t.named = json_array();
+	status->has.snapshots = true;
 	catalog_schedules(h->catalog, project, FILES_COUNTED_MAX, count, &t);
 	judge(status, &t, &t.in_state[SCHEDULE_FAILED], PROBLEM_SCHEDULE_FAILED);
 	judge(status, &t, &t.in_state[SCHEDULE_SKIPPED], PROBLEM_SCHEDULE_SKIPPED);
@@ -161,9 +158,6 @@ void health_judge_snapshots(struct hint *h, struct cluster_status *status, proje
 	judge(status, &t, &t.in_state[SCHEDULE_HOLDING], PROBLEM_SCHEDULE_HOLDING);
 	if (catalog_level(h->catalog) >= LEVEL_SCHEDULES)
 		judge(status, &t, &t.local, PROBLEM_SCHEDULES_LOCAL);
-	o = json_pack("{s:o}", "attention", t.named);
-	admin_put(o, "schedules", t.all);
 	if (!project)
-		admin_put(o, "retained_bytes", retained(h));
-	(void)json_object_set_new(status->other, "snapshots", o);
+		FIELD_SET(&status->snapshots, retained_bytes, retained(h));
 }

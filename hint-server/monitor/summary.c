@@ -181,33 +181,23 @@ static void fill_summary(struct summary *s, const struct cluster_status *status)
 	text_escape(s->safety, sizeof(s->safety), status->safety);
 }
 
-static const char *text_of(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text ? text : "";
-}
-
 static void fill_datastore(struct summary_datastore *d, const struct cluster_status *status)
 {
-	const json_t *snapshots = json_object_get(status->other, "snapshots");
-	const json_t *attention = json_object_get(snapshots, "attention");
-
 	d->usable_bytes = status->space_bytes;
 	d->free_bytes = status->space_free;
 	d->trash_keep_s = status->trash_keep_s;
 	d->trash_entries = status->trash_entries;
 	d->trash_bytes = status->trash_bytes;
-	d->schedules = (uint64_t)json_integer_value(json_object_get(snapshots, "schedules"));
-	d->attention = json_array_size(attention);
+	d->schedules = status->snapshots.schedules;
+	d->attention = status->snapshots.attention.n;
 	d->listed = (unsigned)MIN(d->attention, (uint64_t)SUMMARY_SCHEDULES_MAX);
 	for (unsigned i = 0; i < d->listed; i++) {
-		const json_t *from = json_array_get(attention, i);
+		const struct status_schedule *from = status->snapshots.attention.at[i];
 		struct summary_schedule *s = &d->schedule[i];
 
-		report_path(s->path, text_of(from, "path"), 0);
-		text_escape(s->every, sizeof(s->every), text_of(from, "every"));
-		text_escape(s->state, sizeof(s->state), text_of(from, "state"));
+		report_path(s->path, from->path, 0);
+		text_escape(s->every, sizeof(s->every), FIELD_TEXT_OF(status_schedule, from, every));
+		text_escape(s->state, sizeof(s->state), FIELD_TEXT_OF(status_schedule, from, state));
 	}
 }
 

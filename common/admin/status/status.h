@@ -5,6 +5,7 @@
 
 #include "common/admin/status/monitored.h"
 #include "common/admin/status/names.h"
+#include "common/admin/status/snapshots.h"
 #include "common/admin/status/table.h"
 #include "common/admin/verbs/stats.h"
 
@@ -212,6 +213,8 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	  DOC("for each site, a project that uses it and has fewer sites than a new file")) \
 	X(ENUM(alone_policy), alone_policy, JSON_KEY("safety.policy.alone"), OPTIONAL) \
 	X(TEXT, verdict, JSON_KEY("safety.policy.verdict"), OPTIONAL) \
+	X(OBJECT(status_snapshots), snapshots, OPTIONAL, ISOLATED, DOC("from level 27 on")) \
+	X(OBJECT(status_guest_backups), guest_backups, OPTIONAL, ISOLATED, DOC("if there is a nightly job")) \
 	X(NUMBER, trash_keep_s, JSON_KEY("trash.keep_s"), OPTIONAL, DOC("from level 28 on; 0 if it is off")) \
 	X(NUMBER, trash_entries, JSON_KEY("trash.entries"), OPTIONAL) \
 	X(NUMBER, trash_bytes, JSON_KEY("trash.bytes"), OPTIONAL) \
