@@ -1,8 +1,7 @@
 /* Finds the mounts of datastores on this machine, and translates paths. No mount is asked. */
 #pragma once
 
-#include <jansson.h>
-#include <stdbool.h>
+#include "cli/base/ctl.h"
 
 /* The path in the datastore that the user means: one below a mount of a datastore on this machine
  * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
@@ -13,4 +12,4 @@ char *ctl_datastore_path(const char *path);
 char *ctl_path_on_mount(const char *path);
 char *ctl_mount_of(const char *path); /* that mount's place; NULL: there is none. mem_free() it */
 bool ctl_is_on_mount(const char *real); /* of a datastore, by FUSE; the path is absolute, and without links */
-json_t *mounts_of_root(void); /* the places of this machine's datastores that root has mounted for writing */
+struct text_list mounts_of_root(void); /* where root has mounted datastores for writing; in ctl_arena() */

@@ -120,16 +120,16 @@ char *ctl_path_on_mount(const char *path)
 }
 
 /* A user can give a FUSE mount any type and source, but not root's id. */
-json_t *mounts_of_root(void)
+struct text_list mounts_of_root(void)
 {
 	FILE *f = setmntent("/proc/self/mounts", "r");
-	json_t *places = json_array();
+	struct text_list places = {0};
 	const struct mntent *m;
 
 	while (f && (m = getmntent(f)))
 		if (mount_is_ours(m->mnt_type, m->mnt_fsname) && hasmntopt(m, "user_id=0") &&
 		    hasmntopt(m, "rw"))
-			json_array_append_new(places, json_string_nocheck(m->mnt_dir));
+			LIST_APPEND(ctl_arena(), &places, arena_text(ctl_arena(), m->mnt_dir));
 	if (f)
 		endmntent(f);
 	return places;

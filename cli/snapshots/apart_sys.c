@@ -30,15 +30,15 @@ static bool start(const struct apart *a, unsigned job, struct child *c, struct p
 	fflush(NULL);
 	*c = (struct child){job, fork(), clock_boottime() + (nsec_t)a->seconds * NSEC_SEC, NULL, 0};
 	if (c->pid == 0) {
-		json_t *result;
+		struct turn_report result = {0};
 
 		(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 		shut(own_pipe);
 		close(ends[0]);
 		own_pipe = ends[1];
-		result = a->run(a->ctx, job);
+		a->run(a->ctx, job, &result.turns);
 		fflush(NULL);
-		_exit(json_dumpfd(result, own_pipe, JSON_COMPACT) < 0);
+		_exit(json_dumpfd(TO_JSON(turn_report, &result), own_pipe, JSON_COMPACT) < 0);
 	}
 	close(ends[1]);
 	if (c->pid < 0)
@@ -48,7 +48,7 @@ static bool start(const struct apart *a, unsigned job, struct child *c, struct p
 }
 
 /* True when it has ended or was killed. One that hangs in the kernel is not waited for. */
-static bool hear(struct child *c, const struct pollfd *from, json_t *results)
+static bool hear(struct child *c, const struct pollfd *from, struct turn_report *results)
 {
 	ssize_t n = 1;
 
@@ -59,28 +59,25 @@ static bool hear(struct child *c, const struct pollfd *from, json_t *results)
 	}
 	if (n != 0 && clock_boottime() < c->until)
 		return false;
-	if (n == 0) {
-		json_t *result = json_loadb(c->said, c->len, 0, NULL);
-
-		json_array_set_new(results, c->job, result ? result : json_null());
-	} else {
+	if (n == 0)
+		(void)FROM_JSON_TEXT(turn_report, ctl_arena(), c->said, c->len, &results[c->job]);
+	else
 		(void)kill(c->pid, SIGKILL);
-	}
 	(void)waitpid(c->pid, NULL, n == 0 ? 0 : WNOHANG);
 	close(from->fd);
 	mem_free(c->said);
 	return true;
 }
 
-json_t *apart_on_each(const struct apart *a)
+struct turn_report *apart_on_each(const struct apart *a)
 {
 	struct child child[AT_ONCE];
 	struct pollfd from[AT_ONCE];
-	json_t *results = json_array();
+	struct turn_report *results = arena_alloc(ctl_arena(), a->jobs * sizeof(*results));
 	unsigned next = 0, running = 0;
 
 	for (unsigned i = 0; i < a->jobs; i++)
-		json_array_append_new(results, json_null());
+		results[i].invalid = "it has not answered";
 	while (next < a->jobs || running > 0) {
 		for (; next < a->jobs && running < AT_ONCE; next++)
 			if (start(a, next, &child[running], &from[running]))

@@ -157,12 +157,8 @@ static enum ctl_exit create(struct ctl *c, const struct place *p)
 		mem_free(path);
 		return CTL_OK;
 	}
-	if (taken_find(p, name, &t)) {
-		json_t *o = taken_json(p, &t);
-
-		code = ctl_print_json(o);
-		json_decref(o);
-	}
+	if (taken_find(p, name, &t))
+		code = PRINT_JSON(snapshot_info, taken_info(p, &t));
 	taken_free(&t);
 	return code;
 }
@@ -190,16 +186,18 @@ static const char *check_create(const struct ctl *c)
 
 /* --- a clone --- */
 
+#define CLONE_RESULT_FIELDS(X) X(PATH, path) X(PATH, source) X(SIGNED, size)
+SCHEMA(clone_result, CLONE_RESULT_FIELDS);
+
 static enum ctl_exit report_clone(const struct ctl *c, const struct place *p, const struct stat *source)
 {
-	json_t *o = json_pack("{s:o, s:o, s:I}", "path", admin_path(p->given), "source",
-	                      admin_path(c->arguments[0]), "size", (json_int_t)source->st_size);
-	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
+	const struct clone_result clone = {
+		.path = p->given, .source = c->arguments[0], .size = source->st_size};
 
-	if (!c->json)
-		printf("%s is a clone of %s\n", shown(p->given, NULL), shown(c->arguments[0], NULL));
-	json_decref(o);
-	return code;
+	if (c->json)
+		return PRINT_JSON(clone_result, &clone);
+	printf("%s is a clone of %s\n", shown(p->given, NULL), shown(c->arguments[0], NULL));
+	return CTL_OK;
 }
 
 static bool refuse_clone(const struct place *p, const char *from, server_id_t holder, int rc)
@@ -268,6 +266,7 @@ const struct command command_snapshot_create = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_every, &option_keep),
 	.flags = COMMAND_LOCAL,
+	.results = RESULTS({schema_snapshot_info, NULL}, {schema_turn_report, "With --every"}),
 	.check = check_create,
 	.run = run_create,
 };
@@ -282,5 +281,6 @@ const struct command command_clone = {
 	.arguments_min = 2,
 	.arguments_max = 2,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(clone_result),
 	.run = run_clone,
 };

@@ -41,7 +41,8 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 }
 
 /* What is left keeps its name. A rollback refuses it, since its files are gone. */
-bool snapshot_expire(const struct place *p, const struct taken *t, json_t *deleted, json_t *orphans)
+bool snapshot_expire(const struct place *p, const struct taken *t, struct text_list *deleted,
+                     struct export_orphan_list *orphans)
 {
 	struct taken surplus = {t->name, mem_new_array(t->n + 1, sizeof(*t->file)), .more = t->more};
 	bool good = true, spared = false;
@@ -60,7 +61,7 @@ bool snapshot_expire(const struct place *p, const struct taken *t, json_t *delet
 	if (surplus.n < t->n && orphans)
 		export_add_orphans(p, t, orphans);
 	if (surplus.n == t->n && good)
-		json_array_append_new(deleted, json_string(t->name));
+		paths_append(deleted, t->name);
 	mem_free(surplus.file);
 	return good;
 }
@@ -113,17 +114,16 @@ static bool consent(const struct ctl *c, const struct place *p, const struct tak
 
 static enum ctl_exit delete(const struct ctl *c, const struct place *p, const struct taken *t)
 {
-	json_t *gone = taken_json(p, t);
+	const struct snapshot_info *gone = taken_info(p, t);
 	enum ctl_exit code = CTL_FAILED;
 
 	if (can_go(p, t)) /* and again after the question, since a rollback may have begun meanwhile */
 		code = !consent(c, p, t) ? CTL_DEGRADED :
 		       can_go(p, t) && snapshot_remove(p, t) ? CTL_OK : CTL_FAILED;
 	if (code == CTL_OK && c->json)
-		code = ctl_print_json(gone);
+		code = PRINT_JSON(snapshot_info, gone);
 	else if (code == CTL_OK)
 		printf("the snapshot %s of %s is deleted\n", shown(t->name, NULL), shown(p->given, NULL));
-	json_decref(gone);
 	return code;
 }
 
@@ -148,5 +148,6 @@ const struct command command_snapshot_delete = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_yes),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(snapshot_info),
 	.run = run,
 };

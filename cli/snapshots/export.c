@@ -52,7 +52,18 @@ static bool find_changes(const struct snapshot *old, const struct snapshot *new,
 
 /* --- diff --- */
 
-/* Line by line, since there may be millions. */
+#define DIFF_RANGE_FIELDS(X) X(NUMBER, offset) X(NUMBER, length) X(FLAG, data)
+SCHEMA(diff_range, DIFF_RANGE_FIELDS);
+
+#define DIFF_RESULT_FIELDS(X) \
+	X(NUMBER, old_size) \
+	X(NUMBER, size) \
+	X(NUMBER, data_bytes) \
+	X(NUMBER, hole_bytes) \
+	X(LIST(diff_range), ranges)
+SCHEMA(diff_result, DIFF_RESULT_FIELDS);
+
+/* Prints a diff_result line by line and without the codec, since there may be millions of ranges. */
 static void print_changes(const struct ctl *c, const struct snapshot *old, const struct snapshot *new,
                           const struct ranges *r)
 {
@@ -430,13 +441,28 @@ bool export_write(struct export_order *o)
 
 /* --- what a restore needs --- */
 
+#define EXPORT_NEED_FIELDS(X) \
+	X(TEXT, kind, DOC("backing or data")) \
+	X(PATH, name, NULLABLE, DOC("null if it cannot be read"))
+SCHEMA(export_need, EXPORT_NEED_FIELDS);
+
+#define EXPORT_RESULT_FIELDS(X) \
+	X(PATH, path) \
+	X(PATH, backing, NULLABLE) \
+	X(NUMBER, size) \
+	X(NUMBER, data_bytes) \
+	X(NUMBER, file_bytes) \
+	X(PATH, missing, NULLABLE, DOC("the first absent file of the chain")) \
+	X(LIST(export_need), may_need, DOC("the files that the disk's own header names"))
+SCHEMA(export_result, EXPORT_RESULT_FIELDS);
+
 /* Whether the disk is raw is not known here, and then its guest has written the header. */
-static void add_need(const struct export *e, const char *kind, const struct header_name *name, json_t *needs)
+static void add_need(const struct export *e, const char *kind, const struct header_name *name,
+                     struct export_need_list *needs)
 {
 	if (!name->is_there)
 		return;
-	json_array_append_new(needs, json_pack("{s:s, s:o}", "kind", kind, "name",
-	                                       name->text[0] ? admin_path(name->text) : json_null()));
+	LIST_NEW(ctl_arena(), needs, .kind = kind, .name = name->text);
 	ctl_warn("warning: %s may be an image with a %s file%s%s%s, and the export has nothing of that. "
 	         "Unless the guest uses this disk as a raw one, back that file up too",
 	         shown(e->new.path, NULL), kind, name->text[0] ? ", \"" : " whose name cannot be read",
@@ -444,27 +470,24 @@ static void add_need(const struct export *e, const char *kind, const struct head
 }
 
 /* Warns of each. */
-static json_t *needs_json(struct export *e)
+static struct export_need_list find_needs(struct export *e)
 {
-	json_t *needs = json_array();
+	struct export_need_list needs = {0};
 
 	if (header_read(e->new.fd, &e->inner) < 0 || e->inner.damaged)
 		e->inner.backing.is_there = true;
-	add_need(e, "backing", &e->inner.backing, needs);
-	add_need(e, "data", &e->inner.data_file, needs);
+	add_need(e, "backing", &e->inner.backing, &needs);
+	add_need(e, "data", &e->inner.data_file, &needs);
 	return needs;
 }
 
 static enum ctl_exit report(const struct ctl *c, struct export *e)
 {
 	const uint64_t size = e->new.facts.size, data = ranges_bytes(&e->ranges, true);
-	json_t *needs = needs_json(e);
-	json_t *o = json_pack("{s:o, s:o, s:I, s:I, s:I, s:o, s:o}", "path", admin_path(e->to), "backing",
-	                      e->backing ? admin_path(e->backing) : json_null(), "size", (json_int_t)size,
-	                      "data_bytes", (json_int_t)data, "file_bytes",
-	                      (json_int_t)(e->image.end << e->image.bits), "missing",
-	                      e->chain.missing ? admin_path(e->chain.missing) : json_null(), "may_need", needs);
-	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
+	const struct export_result result = {.path = e->to, .backing = e->backing, .size = size,
+	                                     .data_bytes = data, .file_bytes = e->image.end << e->image.bits,
+	                                     .missing = e->chain.missing, .may_need = find_needs(e)};
+	const enum ctl_exit code = c->json ? PRINT_JSON(export_result, &result) : CTL_OK;
 
 	if (e->chain.missing)
 		ctl_warn("warning: %s cannot be restored without %s, which is not there; if that file is lost, "
@@ -473,14 +496,13 @@ static enum ctl_exit report(const struct ctl *c, struct export *e)
 	if (!c->json)
 		printf("%s has %s of data%s%s\n", shown(e->to, NULL), ctl_size_text(data),
 		       e->backing ? ", and builds on "
-		       : json_array_size(needs) > 0 ? "" : ", and needs no other file",
+		       : result.may_need.n > 0 ? "" : ", and needs no other file",
 		       e->backing ? shown(e->backing, NULL) : "");
 	if (!c->json && e->inner.format == FORMAT_QCOW2)
 		puts("its content looks like a qcow2 image itself; qemu-img convert -O raw gives that back");
 	if (!c->json && size % QCOW2_SECTOR_BYTES)
 		printf("qemu-img fills a restored file's last sector with zeros; truncate -s %" PRIu64
 		       " removes them\n", size);
-	json_decref(o);
 	return code;
 }
 
@@ -548,6 +570,7 @@ const struct command command_snapshot_diff = {
 	.arguments_min = 2,
 	.arguments_max = 2,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(diff_result),
 	.run = run_diff,
 };
 
@@ -571,6 +594,7 @@ const struct command command_snapshot_export = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_since, &option_to, &option_backing, &option_yes),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(export_result),
 	.check = check_export,
 	.run = run_export,
 };

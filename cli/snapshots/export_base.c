@@ -66,21 +66,18 @@ enum export_hold export_hold(const struct place *p, const struct member *m)
 	return is_gone(p, m->facts.point.origin) ? HOLD_ITSELF : HOLD_ALL;
 }
 
-void export_add_orphans(const struct place *p, const struct taken *t, json_t *orphans)
+void export_add_orphans(const struct place *p, const struct taken *t, struct export_orphan_list *orphans)
 {
 	for (const struct member *m = t->file; schedule_owns(t->name) && m < t->file + t->n; m++)
 		if (export_hold(p, m) == HOLD_ITSELF)
-			json_array_append_new(orphans, json_pack("{s:s, s:o}", "snapshot", t->name, "name",
-			                                         admin_path(m->name)));
+			LIST_NEW(ctl_arena(), orphans, .snapshot = path_as_utf8(t->name),
+			         .name = path_as_utf8(m->name));
 }
 
-void export_print_orphans(const struct place *p, const json_t *orphans)
+void export_print_orphans(const struct place *p, const struct export_orphan_list *orphans)
 {
-	json_t *one;
-	size_t i;
-
-	json_array_foreach(orphans, i, one) {
-		const char *path = shown(p->dir, ctl_text(one, "name")), *name = ctl_text(one, "snapshot");
+	FOR_EACH_IN(one, orphans) {
+		const char *path = shown(p->dir, one->name), *name = one->snapshot;
 
 		printf("last export: %s was deleted or replaced, and no schedule deletes its snapshot %s; "
 		       "distcloud snapshot delete %s %s frees that\n",

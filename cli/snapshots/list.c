@@ -3,163 +3,131 @@
 
 #include "cli/output/table.h"
 
+#define ORIGIN_INFO_FIELDS(X) \
+	X(PATH, name) \
+	X(NUMBER, ino) \
+	X(NUMBER, snapshots) \
+	X(NUMBER, retained_bytes) \
+	X(LOCAL(bool), has_namesake)
+SCHEMA(origin_info, ORIGIN_INFO_FIELDS);
+
+#define SNAPSHOT_LISTING_FIELDS(X) \
+	X(PATH, path) \
+	X(LIST(snapshot_info), snapshots) \
+	X(LIST(origin_info), files) \
+	X(LIST(schedule_info), schedules) \
+	X(TEXTS, rolling_back, DOC("the names of files that a rollback has taken out of use")) \
+	X(LIST(export_orphan), orphans, ORPHANS_DOC)
+SCHEMA(snapshot_listing, SNAPSHOT_LISTING_FIELDS);
+
 /* One entry for each origin, under the name that it has in its newest snapshot. */
-static json_t *files_json(const struct taken *all, unsigned n)
+static void count_origin(struct origin_info_list *files, const struct member *m)
 {
-	json_t *files = json_array(), *by_origin = json_object();
+	struct origin_info *file = NULL;
 
-	for (const struct taken *t = all; t < all + n; t++)
-		for (const struct member *m = t->file; m < t->file + t->n; m++) {
-			char key[24];
-			json_t *file;
-
-			snprintf(key, sizeof(key), "%" PRIu64, m->facts.point.origin);
-			file = json_object_get(by_origin, key);
-			if (!file) {
-				json_object_set_new(by_origin, key, file = json_object());
-				json_array_append(files, file);
-			}
-			json_object_set_new(file, "name", admin_path(m->name));
-			admin_put(file, "ino", m->facts.point.origin);
-			admin_put(file, "snapshots", ctl_number(file, "snapshots") + 1);
-			admin_put(file, "retained_bytes", m->facts.retained);
-		}
-	json_decref(by_origin);
-	return files;
-}
-
-/* The files that a rollback has taken out of use. */
-static json_t *hidden_json(const struct place *p, const json_t *files)
-{
-	json_t *hidden = json_array(), *file;
-	size_t i;
-
-	json_array_foreach(files, i, file)
-		if (place_hides(p, ctl_text(file, "name"), ctl_number(file, "ino")))
-			json_array_append(hidden, json_object_get(file, "name"));
-	return hidden;
+	FOR_EACH_IN(known, files)
+		if (known->ino == m->facts.point.origin)
+			file = known;
+	if (!file)
+		file = LIST_NEW(ctl_arena(), files, .ino = m->facts.point.origin);
+	file->name = path_as_utf8(m->name);
+	file->snapshots++;
+	file->retained_bytes = m->facts.retained;
 }
 
 /* --- for people --- */
 
-static const char *cell_shown(const json_t *row, const char *key)
+static const char *cell_time(const void *row)
 {
-	return shown(ctl_text(row, key), NULL);
+	return date_text(DATE_ZONE, ((const struct snapshot_file_info *)row)->time_ms);
 }
 
-static const char *cell_time(const json_t *row, const char *key)
+static const char *cell_file(const void *row)
 {
-	return date_text(DATE_ZONE, ctl_number(row, key));
+	const struct snapshot_file_info *file = row;
+
+	return cell_printf("%s%s%s", shown(file->name, NULL), file->damaged ? " (damaged)" : "",
+	                   file->export_base ? " (last export)" : "");
 }
 
-static const char *cell_file(const json_t *row, const char *key)
+static const char *cell_origin(const void *row)
 {
-	return cell_printf("%s%s%s", cell_shown(row, key),
-	                   json_is_true(json_object_get(row, "damaged")) ? " (damaged)" : "",
-	                   json_is_true(json_object_get(row, "export_base")) ? " (last export)" : "");
+	const struct origin_info *file = row;
+	const char *name = shown(file->name, NULL);
+
+	return file->has_namesake ? cell_printf("%s (inode %" PRIu64 ")", name, file->ino) : name;
 }
 
-static const char *cell_origin(const json_t *row, const char *key)
-{
-	if (!json_object_get(row, "namesake"))
-		return cell_shown(row, key);
-	return cell_printf("%s (inode %" PRIu64 ")", cell_shown(row, key), ctl_number(row, "ino"));
-}
-
-static const struct column snapshot_columns[] = {
-	{"SNAPSHOT", -22, 1, cell_shown, "snapshot"},
-	{"TAKEN", -24, 1, cell_time, "time_ms"},
-	{"SIZE", 10, 2, cell_size, "size"},
-	{"FILE", 0, 0, cell_file, "name"},
+static const struct table_column snapshot_columns[] = {
+	{"SNAPSHOT", -22, 1, CELL_BY(cell_file_name, snapshot_file_info, snapshot)},
+	{"TAKEN", -24, 1, .cell = cell_time},
+	{"SIZE", 10, 2, CELL_SIZE(snapshot_file_info, size)},
+	{"FILE", 0, 0, .cell = cell_file},
 	{0},
 };
 
-static const struct column file_columns[] = {
-	{"SNAPSHOTS", 9, 1, cell_number, "snapshots"},
-	{"THEY HOLD", 10, 2, cell_size, "retained_bytes"},
-	{"FILE", 0, 0, cell_origin, "name"},
+static const struct table_column file_columns[] = {
+	{"SNAPSHOTS", 9, 1, CELL(origin_info, snapshots)},
+	{"THEY HOLD", 10, 2, CELL_SIZE(origin_info, retained_bytes)},
+	{"FILE", 0, 0, .cell = cell_origin},
 	{0},
 };
 
-/* A disk that was deleted and cloned back is another file of the same name. */
-static void mark_namesakes(json_t *files)
+static void print_snapshots(const struct snapshot_listing *list)
 {
-	json_t *by_name = json_object(), *file;
-	size_t i;
+	struct snapshot_file_info_list rows = {0};
 
-	json_array_foreach(files, i, file) {
-		json_t *other = json_object_get(by_name, ctl_text(file, "name"));
-
-		if (other) {
-			admin_put_bool(other, "namesake", true);
-			admin_put_bool(file, "namesake", true);
-		}
-		json_object_set(by_name, ctl_text(file, "name"), file);
-	}
-	json_decref(by_name);
-}
-
-static void print_snapshots(const json_t *list)
-{
-	json_t *rows = json_array(), *snapshot, *file;
-	size_t i, k;
-
-	json_array_foreach(json_object_get(list, "snapshots"), i, snapshot)
-		json_array_foreach(json_object_get(snapshot, "files"), k, file) {
-			json_object_set(file, "snapshot", json_object_get(snapshot, "name"));
-			json_array_append(rows, file);
-		}
-	table_print(snapshot_columns, rows);
+	FOR_EACH_IN(snapshot, &list->snapshots)
+		FOR_EACH_IN(file, &snapshot->files)
+			LIST_APPEND(ctl_arena(), &rows, file);
+	table_print_list(snapshot_columns, &rows);
 	putchar('\n');
-	mark_namesakes(json_object_get(list, "files"));
-	table_print(file_columns, json_object_get(list, "files"));
-	json_decref(rows);
+	/* A disk that was deleted and cloned back is another file of the same name. */
+	FOR_EACH_IN(file, &list->files)
+		FOR_EACH_IN(other, &list->files)
+			file->has_namesake |= other != file && strcmp(other->name, file->name) == 0;
+	table_print_list(file_columns, &list->files);
 }
 
-static void print_list(const struct place *p, const json_t *list)
+static void print_list(const struct place *p, const struct snapshot_listing *list)
 {
-	json_t *one;
-	size_t i;
-
-	if (json_array_size(json_object_get(list, "snapshots")) > 0)
+	if (list->snapshots.n > 0)
 		print_snapshots(list);
 	else
 		printf("%s has no snapshots\n", shown(p->given, NULL));
-	json_array_foreach(json_object_get(list, "schedules"), i, one)
-		printf("%sschedule: %s%s every %s, keeps %" PRIu64 ": %s%s%s\n", i ? "" : "\n",
-		       json_is_true(json_object_get(one, "each")) ? "each guest in " : "",
-		       cell_shown(one, "path"), ctl_text(one, "every"), ctl_number(one, "keep"),
-		       ctl_text(one, "state"), *ctl_text(one, "why") ? ": " : "", ctl_text(one, "why"));
-	json_array_foreach(json_object_get(list, "rolling_back"), i, one)
+	if (list->schedules.n > 0)
+		putchar('\n');
+	FOR_EACH_IN(s, &list->schedules)
+		printf("schedule: %s%s every %s, keeps %" PRIu64 ": %s%s%s\n", s->each ? "each guest in " : "",
+		       shown(s->path, NULL), schedule_period_word(s->every), s->keep,
+		       schedule_state_word(s->state), *s->why ? ": " : "", s->why);
+	FOR_EACH_IN(name, &list->rolling_back)
 		printf("rollback: %s is out of use until distcloud snapshot rollback has run to its end\n",
-		       shown(p->dir, json_string_value(one)));
-	export_print_orphans(p, json_object_get(list, "orphans"));
+		       shown(p->dir, name));
+	export_print_orphans(p, &list->orphans);
 }
 
 /* --- the command --- */
 
 static enum ctl_exit list(const struct ctl *c, const struct place *p, const struct taken *all, unsigned n)
 {
-	json_t *snapshots = json_array(), *files = files_json(all, n), *orphans = json_array(), *o;
-	enum ctl_exit code = CTL_OK;
+	struct snapshot_listing result = {.path = p->given, .schedules = schedules_covering(p)};
 
 	for (unsigned i = 0; i < n; i++) {
-		json_array_append_new(snapshots, taken_json(p, &all[i]));
-		export_add_orphans(p, &all[i], orphans);
+		LIST_APPEND(ctl_arena(), &result.snapshots, taken_info(p, &all[i]));
+		export_add_orphans(p, &all[i], &result.orphans);
+		for (unsigned k = 0; k < all[i].n; k++)
+			count_origin(&result.files, &all[i].file[k]);
 	}
-	o = json_pack("{s:o, s:o, s:o, s:o, s:o}", "path", admin_path(p->given), "snapshots", snapshots,
-	              "files", files, "schedules", schedules_json(p), "rolling_back", hidden_json(p, files));
-	json_object_set_new(o, "orphans", orphans);
-	if (n == 0 && json_array_size(json_object_get(o, "schedules")) == 0 && p->is_missing) {
-		fail("%s: %s", shown(p->given, NULL), err_text(-ENOENT));
-		code = CTL_FAILED;
-	} else if (c->json) {
-		code = ctl_print_json(o);
-	} else {
-		print_list(p, o);
-	}
-	json_decref(o);
-	return code;
+	FOR_EACH_IN(file, &result.files)
+		if (place_hides(p, file->name, file->ino))
+			LIST_APPEND(ctl_arena(), &result.rolling_back, file->name);
+	if (n == 0 && result.schedules.n == 0 && p->is_missing)
+		return fail_with(CTL_FAILED, "%s: %s", shown(p->given, NULL), err_text(-ENOENT));
+	if (c->json)
+		return PRINT_JSON(snapshot_listing, &result);
+	print_list(p, &result);
+	return CTL_OK;
 }
 
 static enum ctl_exit find_and_list(struct ctl *c, const struct place *p)
@@ -193,5 +161,6 @@ const struct command command_snapshot_list = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(snapshot_listing),
 	.run = run,
 };

@@ -20,6 +20,21 @@ const char *shown(const char *dir, const char *name)
 	return out;
 }
 
+const char *path_as_utf8(const char *path)
+{
+	return path ? json_string_value(arena_take_json(ctl_arena(), admin_path(path))) : NULL;
+}
+
+void paths_append(struct text_list *list, const char *path)
+{
+	LIST_APPEND(ctl_arena(), list, path_as_utf8(path));
+}
+
+const char *cell_file_name(const void *member)
+{
+	return shown(*(const char *const *)member, NULL);
+}
+
 /* --- places --- */
 
 bool fail_path(const char *given, int rc)
@@ -409,20 +424,16 @@ void taken_free(struct taken *t)
 	mem_free(t->name);
 }
 
-json_t *taken_json(const struct place *p, const struct taken *t)
+struct snapshot_info *taken_info(const struct place *p, const struct taken *t)
 {
-	json_t *files = json_array();
+	struct arena *a = ctl_arena();
+	struct snapshot_info info = {
+		.name = arena_text(a, t->name), .time_ms = t->time_ms, .scheduled = schedule_owns(t->name)};
 
-	for (const struct member *m = t->file; m < t->file + t->n; m++) {
-		char *path = place_path(p, t->name, m->name);
-
-		json_array_append_new(files,
-		                      json_pack("{s:o, s:o, s:I, s:I, s:b, s:b}", "name", admin_path(m->name),
-		                                "path", admin_path(path), "size", (json_int_t)m->facts.size,
-		                                "time_ms", (json_int_t)m->facts.taken_ms, "damaged",
-		                                m->facts.damaged, "export_base", export_is_base(p, &m->facts)));
-		mem_free(path);
-	}
-	return json_pack("{s:o, s:I, s:b, s:o}", "name", admin_path(t->name), "time_ms", (json_int_t)t->time_ms,
-	                 "scheduled", schedule_owns(t->name), "files", files);
+	for (const struct member *m = t->file; m < t->file + t->n; m++)
+		LIST_NEW(a, &info.files, .name = arena_text(a, m->name), .snapshot = info.name,
+		         .path = arena_take_text(a, place_path(p, t->name, m->name)), .size = m->facts.size,
+		         .time_ms = m->facts.taken_ms, .damaged = m->facts.damaged,
+		         .export_base = export_is_base(p, &m->facts));
+	return arena_dup(a, &info, sizeof(info));
 }

@@ -1,8 +1,8 @@
 /* What only the files of this folder share. The conventions of snapshots.h hold here too. */
 #pragma once
 
+#include "cli/snapshots/results.h"
 #include "cli/snapshots/snapshots.h"
-#include "common/admin/schedule.h"
 #include "common/wire/listings/schedule_pages.h"
 
 /* --- place.c --- */
@@ -24,7 +24,7 @@ enum ctl_exit taken_run(const struct ctl *c, const char *given, const char *name
                                              const struct taken *t));
 /* All that have a file, the oldest first. taken_free() each, and mem_free() the array. */
 bool taken_all(const struct place *p, struct taken **out, unsigned *n);
-json_t *taken_json(const struct place *p, const struct taken *t);
+struct snapshot_info *taken_info(const struct place *p, const struct taken *t);
 
 /* --- work_sys.c --- */
 
@@ -41,18 +41,19 @@ MUST_CHECK int work_copy(struct copying *job);
 /* --- apart_sys.c --- */
 
 struct apart {
-	unsigned jobs, seconds;                  /* a job is killed after so long */
-	json_t *(*run)(void *ctx, unsigned job); /* in a child process; returns an array or an object */
+	unsigned jobs, seconds; /* a job is killed after so long */
+	void (*run)(void *ctx, unsigned job, struct turn_result_list *turns); /* in a child process */
 	void *ctx;
 };
-/* Runs several at a time. Returns an array of their results, with null for one that has died or was killed. */
-json_t *apart_on_each(const struct apart *a);
+/* Runs several at a time. Returns a report for each, which is `invalid` if it has died or was killed. */
+struct turn_report *apart_on_each(const struct apart *a);
 
 /* --- delete.c --- */
 
 /* For a schedule: deletes what no export holds. `deleted` gets its name if that was all. `orphans` may
  * be NULL. */
-bool snapshot_expire(const struct place *p, const struct taken *t, json_t *deleted, json_t *orphans);
+bool snapshot_expire(const struct place *p, const struct taken *t, struct text_list *deleted,
+                     struct export_orphan_list *orphans);
 
 /* --- export_base.c --- */
 
@@ -63,8 +64,8 @@ enum export_hold { HOLD_NOTHING, HOLD_ITSELF, HOLD_ALL };
 bool export_note_base(const char *path, const struct facts *snapshot); /* false: a schedule could delete it */
 bool export_is_base(const struct place *p, const struct facts *snapshot); /* of its origin's last export */
 enum export_hold export_hold(const struct place *p, const struct member *m);
-void export_add_orphans(const struct place *p, const struct taken *t, json_t *orphans);
-void export_print_orphans(const struct place *p, const json_t *orphans);
+void export_add_orphans(const struct place *p, const struct taken *t, struct export_orphan_list *orphans);
+void export_print_orphans(const struct place *p, const struct export_orphan_list *orphans);
 
 /* --- of schedules; schedule.h has the rest --- */
 
@@ -72,4 +73,4 @@ extern const struct command_option option_every, option_keep;
 const char *schedule_check(const struct ctl *c); /* of these two */
 enum ctl_exit schedule_turn_now(struct ctl *c, const struct place *p);
 bool schedule_owns(const char *name);
-json_t *schedules_json(const struct place *p);
+struct schedule_info_list schedules_covering(const struct place *p);

@@ -477,31 +477,37 @@ static bool roll_back(struct rollback *r)
 
 /* --- the command --- */
 
+#define ROLLBACK_FILE_FIELDS(X) X(PATH, name) X(NUMBER, size) X(NUMBER, data_bytes)
+SCHEMA(rollback_file, ROLLBACK_FILE_FIELDS);
+
+#define ROLLBACK_RESULT_FIELDS(X) \
+	X(PATH, name) \
+	X(LIST(rollback_file), files) \
+	X(NUMBER, needed_bytes, OPTIONAL, DOC("of a dry run")) \
+	X(NUMBER, available_bytes, OPTIONAL, DOC("of a dry run"))
+SCHEMA(rollback_result, ROLLBACK_RESULT_FIELDS);
+
 static enum ctl_exit report(const struct ctl *c, const struct rollback *r)
 {
-	json_t *files = json_array();
-	json_t *o = json_pack("{s:o, s:o}", "name", admin_path(r->taken->name), "files", files);
-	enum ctl_exit code = CTL_OK;
+	struct rollback_result result = {.name = r->taken->name};
 
 	FOR_EACH_DISK(r, d)
-		json_array_append_new(files, json_pack("{s:o, s:I, s:I}", "name", admin_path(d->member->name),
-		                                       "size", (json_int_t)d->member->facts.size, "data_bytes",
-		                                       (json_int_t)ranges_bytes(&d->plan, true)));
+		LIST_NEW(ctl_arena(), &result.files, .name = d->member->name, .size = d->member->facts.size,
+		         .data_bytes = ranges_bytes(&d->plan, true));
 	if (r->is_dry) {
-		admin_put(o, "needed_bytes", r->needed);
-		admin_put(o, "available_bytes", r->available);
+		FIELD_SET(&result, needed_bytes, r->needed);
+		FIELD_SET(&result, available_bytes, r->available);
 	}
 	if (c->json)
-		code = ctl_print_json(o);
-	else if (r->is_dry)
+		return PRINT_JSON(rollback_result, &result);
+	if (r->is_dry)
 		printf("%s can be rolled back to %s once it is closed: that needs %s, and %s are free\n",
 		       shown(r->place->given, NULL), shown(r->taken->name, NULL), ctl_size_text(r->needed),
 		       ctl_size_text(r->available));
 	else
 		printf("%s is as in the snapshot %s\n", shown(r->place->given, NULL),
 		       shown(r->taken->name, NULL));
-	json_decref(o);
-	return code;
+	return CTL_OK;
 }
 
 static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *p, const struct taken *t)
@@ -559,5 +565,6 @@ const struct command command_snapshot_rollback = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_yes, &option_dry_run),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(rollback_result),
 	.run = run,
 };

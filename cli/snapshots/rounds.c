@@ -11,21 +11,22 @@
 #define MOUNT_SECONDS 1740  /* distcloud-schedules.service has 30 minutes */
 #define OF_PROJECT_MAX 2000 /* schedules, about */
 
-void turns_add(json_t *turns, json_t *more)
+static void turns_add(struct turn_result_list *turns, const struct turn_result_list *more)
 {
-	json_array_extend(turns, more);
-	json_decref(more);
+	FOR_EACH_IN(turn, more)
+		LIST_APPEND(ctl_arena(), turns, turn);
 }
 
 /* For the reason that fail() has just printed. */
-static json_t *failed_turn(const char *dir, const struct schedule *of, uint64_t now_s)
+static void add_failure(struct turn_result_list *turns, const char *dir, const struct schedule *of,
+                        uint64_t now_s)
 {
 	struct schedule s = *of;
 
 	s.state = SCHEDULE_OK;
 	s.turn_s = now_s;
 	turn_judge(&s, SCHEDULE_FAILED);
-	return turn_json(dir, &s);
+	turn_add(turns, dir, &s);
 }
 
 /* --- one schedule --- */
@@ -44,92 +45,84 @@ static const char *guest_name(const struct round *r, unsigned job)
 }
 
 /* One without files gets no snapshots, but may hide disks. */
-static json_t *turn_of_guest(const struct round *r, const struct place *guest)
+static void turn_of_guest(const struct round *r, const struct place *guest, struct turn_result_list *turns)
 {
 	struct schedule s = r->s;
 	struct schedules own;
 	bool has_own = false;
-	json_t *turn = NULL;
+	const bool loaded = schedules_load(guest, &own);
 
-	if (!schedules_load(guest, &own))
-		turn = failed_turn(guest->dir, &s, r->now_s);
+	if (!loaded)
+		add_failure(turns, guest->dir, &s, r->now_s);
 	for (unsigned i = 0; i < own.n; i++)
 		has_own |= own.at[i].of_cluster && own.at[i].period == s.period && !own.at[i].each &&
 		           !own.at[i].file[0];
-	if (!turn && !has_own && guest_has_files(guest)) {
-		turn = turn_take(guest, &s, r->now_s);
-	} else if (!turn && !has_own && !covers_all(guest, false, &own)) {
+	if (loaded && !has_own && guest_has_files(guest)) {
+		turn_take(guest, &s, r->now_s, turns);
+	} else if (loaded && !has_own && !covers_all(guest, false, &own)) {
 		s.state = SCHEDULE_OK;
 		s.turn_s = r->now_s;
 		turn_judge(&s, SCHEDULE_INCOMPLETE);
-		turn = turn_json(guest->dir, &s);
+		turn_add(turns, guest->dir, &s);
 	}
 	mem_free(own.at);
-	return turn;
 }
 
-/* An array with one turn or none. */
-static json_t *run_guest(void *ctx, unsigned job)
+/* Appends one turn or none. */
+static void run_guest(void *ctx, unsigned job, struct turn_result_list *turns)
 {
 	struct round *r = ctx;
-	json_t *turns = json_array(), *turn = NULL;
 	struct place guest;
 	int rc;
 
-	if (!r->s.each)
-		return json_pack("[o]", turn_take(r->p, &r->s, r->now_s));
+	if (!r->s.each) {
+		turn_take(r->p, &r->s, r->now_s, turns);
+		return;
+	}
 	rc = guest_open(r->p, guest_name(r, job), &guest);
 	if (rc == 0)
-		turn = turn_of_guest(r, &guest);
+		turn_of_guest(r, &guest, turns);
 	else if (rc != -ENOENT && !fail("%s: %s", shown(guest.dir, NULL), err_text(rc)))
-		turn = failed_turn(guest.dir, &r->s, r->now_s);
-	if (turn)
-		json_array_append_new(turns, turn);
+		add_failure(turns, guest.dir, &r->s, r->now_s);
 	place_close(&guest);
-	return turns;
 }
 
-static json_t *run_guests(struct round *r)
+static void run_guests(struct round *r, struct turn_result_list *turns)
 {
 	const struct apart apart = {r->s.each ? r->guests.n : 1, GUEST_SECONDS, run_guest, r};
-	json_t *results = apart_on_each(&apart), *turns = json_array();
+	const struct turn_report *results = apart_on_each(&apart);
 
 	for (unsigned i = 0; i < apart.jobs; i++) {
-		json_t *result = json_array_get(results, i);
 		char *dir = mem_printf("%s%s%s", r->p->dir, r->s.each ? "/" : "",
 		                       r->s.each ? guest_name(r, i) : "");
 
-		if (json_is_null(result) &&
-		    !fail("the turn of %s has died, or has not ended in %u minutes; see "
-		          "distcloud why",
-		          shown(dir, NULL), GUEST_SECONDS / 60))
-			json_array_append_new(turns, failed_turn(dir, &r->s, r->now_s));
-		json_array_extend(turns, result);
+		if (results[i].invalid && !fail("the turn of %s has died, or has not ended in %u minutes; see "
+		                                "distcloud why",
+		                                shown(dir, NULL), GUEST_SECONDS / 60))
+			add_failure(turns, dir, &r->s, r->now_s);
+		turns_add(turns, &results[i].turns);
 		mem_free(dir);
 	}
-	json_decref(results);
-	return turns;
 }
 
 /* The schedule gets the worst state of its guests. */
-static void sum_up(struct schedule *s, const json_t *turns)
+static void sum_up(struct schedule *s, const struct turn_result_list *turns)
 {
-	const json_t *turn, *worst = NULL;
+	const struct schedule_info *worst = NULL;
 	unsigned n = 0;
-	size_t i;
 
-	json_array_foreach(turns, i, turn) {
-		if (turn_is_worse(turn_state(turn), s->state)) {
-			s->state = turn_state(turn);
-			worst = turn;
+	FOR_EACH_IN(turn, turns) {
+		if (turn_is_worse(turn->schedule.state, s->state)) {
+			s->state = turn->schedule.state;
+			worst = &turn->schedule;
 			n = 0;
 		}
-		n += turn_state(turn) == s->state;
+		n += turn->schedule.state == s->state;
 	}
 	if (worst && n > 1)
-		snprintf(s->why, sizeof(s->why), "%u guests, such as: %s", n, ctl_text(worst, "why"));
+		snprintf(s->why, sizeof(s->why), "%u guests, such as: %s", n, worst->why);
 	else if (worst)
-		snprintf(s->why, sizeof(s->why), "%s", ctl_text(worst, "why"));
+		snprintf(s->why, sizeof(s->why), "%s", worst->why);
 }
 
 static bool has_failed(const struct schedule *s)
@@ -159,16 +152,19 @@ static bool note(const struct round *r, const struct schedule *result)
 	return good;
 }
 
-json_t *round_run(const struct place *p, const struct schedule *s)
+void round_run(const struct place *p, const struct schedule *s, struct turn_result_list *turns)
 {
 	struct round r = {p, *s, .first = (unsigned)(clock_wall() / 1000 % 1000003)};
 	const int rc = cluster_time_s(p->fd, &r.now_s);
 	struct schedules own = {0};
 	struct schedule result = *s;
-	json_t *turns;
+	struct turn_result_list of_guests = {0};
 
-	if (rc < 0 && !fail("cannot run the schedule of %s: %s", shown(p->given, NULL), call_why(rc)))
-		return json_pack("[o]", failed_turn(p->dir, s, machine_time_s()));
+	if (rc < 0) {
+		fail("cannot run the schedule of %s: %s", shown(p->given, NULL), call_why(rc));
+		add_failure(turns, p->dir, s, machine_time_s());
+		return;
+	}
 	result.state = SCHEDULE_OK;
 	result.why[0] = '\0';
 	result.turn_s = r.now_s;
@@ -176,15 +172,15 @@ json_t *round_run(const struct place *p, const struct schedule *s)
 		turn_judge(&result, SCHEDULE_FAILED);
 	else if (s->each && !covers_all(p, true, &own))
 		turn_judge(&result, SCHEDULE_INCOMPLETE);
-	turns = run_guests(&r);
-	sum_up(&result, turns);
+	run_guests(&r, &of_guests);
+	sum_up(&result, &of_guests);
 	if (s->each)
-		json_array_insert_new(turns, 0, turn_json(p->dir, &result));
+		turn_add(turns, p->dir, &result);
+	turns_add(turns, &of_guests);
 	if (!note(&r, &result))
-		json_array_append_new(turns, failed_turn(p->dir, s, r.now_s));
+		add_failure(turns, p->dir, s, r.now_s);
 	names_free(&r.guests);
 	mem_free(own.at);
-	return turns;
 }
 
 /* --- one mount --- */
@@ -221,7 +217,7 @@ static int open_found(const struct place *top, const struct found *f, struct pla
 	return rc == 0 && out->st.st_ino != f->s.dir ? -ENOENT : rc;
 }
 
-static json_t *run_found(void *ctx, unsigned job)
+static void run_found(void *ctx, unsigned job, struct turn_result_list *turns)
 {
 	const struct mount *m = ctx;
 	const struct found *f = m->due[job].found;
@@ -229,16 +225,14 @@ static json_t *run_found(void *ctx, unsigned job)
 	const struct schedule *s;
 	struct place p;
 	const int rc = open_found(&m->top, f, &p);
-	json_t *turns = json_array();
 
 	if (rc < 0 ? rc != -ENOENT && !fail("%s: %s", shown(p.dir, NULL), err_text(rc))
 	           : !schedules_load(&p, &all))
-		json_array_append_new(turns, failed_turn(p.dir, &f->s, m->all.now_s));
+		add_failure(turns, p.dir, &f->s, m->all.now_s);
 	else if ((s = schedules_same(&all, &f->s, true)) && is_due(s, m->all.now_s))
-		turns_add(turns, round_run(&p, s));
+		round_run(&p, s, turns);
 	mem_free(all.at);
 	place_close(&p);
-	return turns;
 }
 
 static int by_order(const void *a, const void *b)
@@ -279,25 +273,23 @@ static void tell_clock(uint64_t now_s)
 }
 
 /* A job that has not answered counts as a failed turn of the mount, which is noted nowhere. */
-static json_t *gather(json_t *results, const char *dir)
+static void gather(const struct apart *apart, const char *dir, struct turn_result_list *turns)
 {
-	json_t *turns = json_array(), *result;
-	size_t i;
+	const struct turn_report *results = apart_on_each(apart);
 
-	json_array_foreach(results, i, result)
-		if (json_array_extend(turns, result) < 0 &&
-		    !fail("schedules in %s have not ended in time; see distcloud status", shown(dir, NULL)))
-			json_array_append_new(turns, failed_turn(dir, &(struct schedule){0}, machine_time_s()));
-	json_decref(results);
-	return turns;
+	for (unsigned i = 0; i < apart->jobs; i++)
+		if (!results[i].invalid)
+			turns_add(turns, &results[i].turns);
+		else if (!fail("schedules in %s have not ended in time; see distcloud status",
+		               shown(dir, NULL)))
+			add_failure(turns, dir, &(struct schedule){0}, machine_time_s());
 }
 
-static json_t *run_mount(void *ctx, unsigned job)
+static void run_mount(void *ctx, unsigned job, struct turn_result_list *turns)
 {
-	const char *dir = json_string_value(json_array_get(ctx, job));
+	const char *dir = ((const struct text_list *)ctx)->at[job];
 	struct mount m = {.top = {.dir = mem_printf("%s", dir), .fd = open(dir, OPEN_DIR)}};
 	int rc = m.top.fd < 0 || fstat(m.top.fd, &m.top.st) < 0 ? -errno : 0;
-	json_t *turns = json_array();
 
 	if (rc == 0)
 		rc = schedules_find(m.top.fd, true, OF_PROJECT_MAX, &m.all);
@@ -305,23 +297,19 @@ static json_t *run_mount(void *ctx, unsigned job)
 		const struct apart apart = {find_due(&m), SCHEDULE_SECONDS, run_found, &m};
 
 		tell_clock(m.all.now_s);
-		turns_add(turns, gather(apart_on_each(&apart), dir));
+		gather(&apart, dir, turns);
 	} else if (rc < 0 && rc != -ENOTDIR && !is_too_early(rc)) { /* a single disk may be mounted */
 		fail("cannot find the schedules in %s: %s", shown(dir, NULL), call_why(rc));
-		json_array_append_new(turns, failed_turn(dir, &(struct schedule){0}, machine_time_s()));
+		add_failure(turns, dir, &(struct schedule){0}, machine_time_s());
 	}
 	mem_free(m.due);
 	founds_free(&m.all);
 	place_close(&m.top);
-	return turns;
 }
 
-json_t *rounds_run_due(void)
+void rounds_run_due(struct turn_result_list *turns)
 {
-	json_t *mounts = mounts_of_root(), *turns;
-	const struct apart apart = {(unsigned)json_array_size(mounts), MOUNT_SECONDS, run_mount, mounts};
+	struct text_list mounts = mounts_of_root();
 
-	turns = gather(apart_on_each(&apart), "/");
-	json_decref(mounts);
-	return turns;
+	gather(&(const struct apart){(unsigned)mounts.n, MOUNT_SECONDS, run_mount, &mounts}, "/", turns);
 }

@@ -128,53 +128,49 @@ static bool set(const struct ctl *c, const struct place *p, bool to_cluster, str
 /* --- running them --- */
 
 /* Appends what it has done to `turns`. False: that could not be noted. */
-static bool run_one(const struct place *p, struct schedule *s, json_t *turns)
+static bool run_one(const struct place *p, struct schedule *s, struct turn_result_list *turns)
 {
 	const uint64_t now = machine_time_s(), period = schedule_period_seconds(s->period);
 	const bool noted = s->state == SCHEDULE_OK && s->turn_s / period == now / period;
 
 	if (s->of_cluster) {
-		turns_add(turns, round_run(p, s));
+		round_run(p, s, turns);
 		return true;
 	}
-	json_array_append_new(turns, turn_take(p, s, now));
+	turn_take(p, s, now, turns);
 	return (noted && s->state == SCHEDULE_OK) || schedule_note_turn(p, s);
 }
 
-/* Takes over `turns`. `p` may be NULL. */
-static enum ctl_exit report(const struct ctl *c, const struct place *p, json_t *turns, enum ctl_exit code)
+/* `p` may be NULL. */
+static enum ctl_exit report(const struct ctl *c, const struct place *p, const struct turn_report *done,
+                            enum ctl_exit code)
 {
-	json_t *one, *name;
-	size_t i, k;
+	FOR_EACH_IN(one, &done->turns)
+		if (one->schedule.state != SCHEDULE_OK && code != CTL_FAILED)
+			code = one->schedule.state == SCHEDULE_FAILED ? CTL_FAILED : CTL_DEGRADED;
+	if (c->json)
+		return PRINT_JSON(turn_report, done) == CTL_OK ? code : CTL_FAILED;
+	FOR_EACH_IN(one, &done->turns) {
+		const char *path = shown(one->schedule.path, NULL);
 
-	json_array_foreach(turns, i, one)
-		if (turn_state(one) != SCHEDULE_OK && code != CTL_FAILED)
-			code = turn_state(one) == SCHEDULE_FAILED ? CTL_FAILED : CTL_DEGRADED;
-	if (c->json && ctl_print_json(turns) != CTL_OK)
-		code = CTL_FAILED;
-	json_array_foreach(c->json ? NULL : turns, i, one) {
-		const char *path = shown(ctl_text(one, "path"), NULL);
-
-		if (*ctl_text(one, "taken"))
-			printf("the snapshot %s of %s is taken\n", ctl_text(one, "taken"), path);
-		json_array_foreach(json_object_get(one, "deleted"), k, name)
-			printf("the snapshot %s of %s is deleted\n", json_string_value(name), path);
-		if (p && *ctl_text(one, "taken") && !json_is_true(json_object_get(one, "each")))
-			export_print_orphans(p, json_object_get(one, "orphans"));
+		if (one->has.taken)
+			printf("the snapshot %s of %s is taken\n", one->taken, path);
+		FOR_EACH_IN(name, &one->deleted)
+			printf("the snapshot %s of %s is deleted\n", name, path);
+		if (p && one->has.taken && !one->schedule.each)
+			export_print_orphans(p, &one->orphans);
 	}
-	json_decref(turns);
 	return code;
 }
 
 enum ctl_exit schedule_turn_now(struct ctl *c, const struct place *p)
 {
 	struct schedule s;
-	json_t *turns;
+	struct turn_report done = {0};
 
 	if (!set(c, p, false, &s))
 		return CTL_FAILED;
-	turns = json_array();
-	return report(c, p, turns, run_one(p, &s, turns) ? CTL_OK : CTL_FAILED);
+	return report(c, p, &done, run_one(p, &s, &done.turns) ? CTL_OK : CTL_FAILED);
 }
 
 /* --- the timers --- */
@@ -232,26 +228,28 @@ static bool start_timer(const struct place *p, const struct schedule *s, char un
 
 /* --- the commands --- */
 
+#define NEW_SCHEDULE_FIELDS(X) X(INLINE(schedule_info), schedule) X(TEXT, timer, NULLABLE)
+SCHEMA(new_schedule, NEW_SCHEDULE_FIELDS);
+
 static enum ctl_exit schedule(struct ctl *c, const struct place *p)
 {
 	char unit[UNIT_NAME_MAX + 1];
 	struct schedule s;
 	bool timed;
-	json_t *o;
+	struct new_schedule result = {0};
 
 	if (!set(c, p, true, &s))
 		return CTL_FAILED;
 	timed = start_timer(p, &s, unit);
-	o = schedule_json(p->dir, &s, s.turn_s);
-	json_object_set_new(o, "timer", timed ? json_string(unit) : json_null());
+	result.schedule = *schedule_describe(p->dir, &s, s.turn_s);
+	result.timer = timed ? unit : NULL;
 	if (c->json)
-		(void)ctl_print_json(o);
+		(void)PRINT_JSON(new_schedule, &result);
 	else
 		printf("%s%s gets a snapshot every %s, and keeps %u of them%s%s%s\n",
 		       s.each ? "each guest in " : "", shown(p->given, NULL), schedule_period_word(s.period),
 		       s.keep, timed ? "; the timer is " : "", timed ? unit : "",
 		       timed && s.of_cluster ? ", on every machine with a mount" : "");
-	json_decref(o);
 	if (!timed && s.of_cluster)
 		fail("this machine cannot start " SCHEDULES_TIMER ": unless another one with a mount has it, "
 		     "let cron call distcloud snapshot run every ten minutes");
@@ -264,22 +262,20 @@ static enum ctl_exit schedule(struct ctl *c, const struct place *p)
 /* Who has ended or missed a guest's own schedule must not think that it has none. */
 static void name_inherited(const struct place *p)
 {
-	json_t *list = schedules_json(p), *one;
-	size_t i;
+	const struct schedule_info_list list = schedules_covering(p);
 
-	json_array_foreach(list, i, one)
-		if (json_is_true(json_object_get(one, "each")) && !ctl_is(one, "path", p->dir))
+	FOR_EACH_IN(one, &list)
+		if (one->each && strcmp(one->path, p->dir) != 0)
 			fprintf(stderr, "notice: the schedule for each guest in %s covers it every %s; give "
-			        "that path to run or end it\n", shown(ctl_text(one, "path"), NULL),
-			        ctl_text(one, "every"));
-	json_decref(list);
+			        "that path to run or end it\n", shown(one->path, NULL),
+			        schedule_period_word(one->every));
 }
 
 static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 {
 	const enum schedule_period only = period_given(c);
 	uint64_t now_s = machine_time_s();
-	json_t *ended = json_array();
+	struct schedule_listing ended = {0};
 	struct schedules all;
 	bool good = schedules_load(p, &all);
 
@@ -290,38 +286,37 @@ static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 		    (ctl_has(c, &option_each) && !s->each))
 			continue;
 		good = schedule_remove(p, s);
-		json_array_append_new(ended, schedule_json(p->dir, s, now_s));
+		LIST_APPEND(ctl_arena(), &ended.schedules, schedule_describe(p->dir, s, now_s));
 	}
 	good = good && end_local_timer(p);
 	if (good && c->json)
-		good = ctl_print_json(ended) == CTL_OK;
+		good = PRINT_JSON(schedule_listing, &ended) == CTL_OK;
 	else if (good)
-		printf("%s %s\n", shown(p->given, NULL), json_array_size(ended) == 0 ? "had no such schedule"
+		printf("%s %s\n", shown(p->given, NULL), ended.schedules.n == 0 ? "had no such schedule"
 		       : "no longer has that schedule; its snapshots stay until you delete them");
 	if (good && !c->json && fflush(stdout) == 0)
 		name_inherited(p);
-	json_decref(ended);
 	mem_free(all.at);
 	return good ? CTL_OK : CTL_FAILED;
 }
 
 static enum ctl_exit run_due(struct ctl *c, const struct place *p)
 {
-	json_t *turns = json_array();
+	struct turn_report done = {0};
 	struct schedules all;
 	enum ctl_exit code = schedules_load(p, &all) ? CTL_OK : CTL_FAILED;
 
 	for (unsigned i = 0; i < all.n; i++)
-		if (schedule_is_for(p, &all.at[i]) && !run_one(p, &all.at[i], turns))
+		if (schedule_is_for(p, &all.at[i]) && !run_one(p, &all.at[i], &done.turns))
 			code = CTL_FAILED;
-	if (code == CTL_OK && json_array_size(turns) == 0) {
+	if (code == CTL_OK && done.turns.n == 0) {
 		fail("%s has no schedule of its own; distcloud snapshot unschedule ends this machine's timer "
 		     "for it", shown(p->given, NULL));
 		name_inherited(p);
 		code = CTL_DEGRADED;
 	}
 	mem_free(all.at);
-	return report(c, p, turns, code);
+	return report(c, p, &done, code);
 }
 
 static enum ctl_exit run_schedule(struct ctl *c, const char *path)
@@ -336,10 +331,14 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *path)
 
 static enum ctl_exit run_run(struct ctl *c, const char *path)
 {
+	struct turn_report done = {0};
+
 	if (path)
 		return place_run(c, path, run_due);
-	if (geteuid() == 0)
-		return report(c, NULL, rounds_run_due(), CTL_OK);
+	if (geteuid() == 0) {
+		rounds_run_due(&done.turns);
+		return report(c, NULL, &done, CTL_OK);
+	}
 	return fail_with(CTL_USAGE, "only root runs the cluster's schedules; name the path of one of your own");
 }
 
@@ -372,6 +371,7 @@ const struct command command_snapshot_schedule = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_every, &option_keep, &option_each),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(new_schedule),
 	.check = check_schedule,
 	.run = run_schedule,
 };
@@ -387,6 +387,7 @@ const struct command command_snapshot_unschedule = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_every, &option_each),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(schedule_listing),
 	.check = check_unschedule,
 	.run = run_unschedule,
 };
@@ -401,5 +402,6 @@ const struct command command_snapshot_run = {
 	        "code 1 if the path has no schedule, or if one ends with a warning.\n",
 	.arguments_max = 1,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(turn_report),
 	.run = run_run,
 };

@@ -40,7 +40,7 @@ bool schedule_is_for(const struct place *p, const struct schedule *s);
 bool schedule_store(const struct place *p, const struct schedule *s); /* a new one, or new settings */
 bool schedule_note_turn(const struct place *p, const struct schedule *s);
 bool schedule_remove(const struct place *p, const struct schedule *s);
-json_t *schedule_json(const char *dir, const struct schedule *s, uint64_t now_s);
+struct schedule_info *schedule_describe(const char *dir, const struct schedule *s, uint64_t now_s);
 
 uint64_t machine_time_s(void);
 MUST_CHECK int cluster_time_s(int dir, uint64_t *out);
@@ -51,13 +51,12 @@ void founds_free(struct founds *all);
 
 /* --- turn.c --- */
 
-/* One turn in one directory, or for one file. `s` gets its result, which is not stored. Returns it as JSON. */
-json_t *turn_take(const struct place *p, struct schedule *s, uint64_t now_s);
+/* One turn in one directory, or for one file. `s` gets its result, which is not stored. */
+void turn_take(const struct place *p, struct schedule *s, uint64_t now_s, struct turn_result_list *turns);
 /* Gives it that state, for the reason that fail() has just printed, unless it has a worse one. */
 void turn_judge(struct schedule *s, enum schedule_state state);
 bool turn_is_worse(enum schedule_state state, enum schedule_state than);
-enum schedule_state turn_state(const json_t *turn);
-json_t *turn_json(const char *dir, const struct schedule *s);
+struct turn_result *turn_add(struct turn_result_list *turns, const char *dir, const struct schedule *s);
 
 /* --- left_out.c --- */
 
@@ -69,9 +68,8 @@ bool covers_all(const struct place *p, bool each, const struct schedules *own);
 /* Takes out of `t`, and names, the files that are all that is left of a disk. True if there was one. */
 bool spare_last_snapshots(const struct place *p, struct taken *t);
 
-/* --- rounds.c: the cluster's schedules. These return an array of turns --- */
+/* --- rounds.c: the cluster's schedules. These append to `turns` --- */
 
-void turns_add(json_t *turns, json_t *more); /* takes over `more` */
-json_t *round_run(const struct place *p,
-                  const struct schedule *s); /* a turn, in each guest if so; and its note */
-json_t *rounds_run_due(void); /* on all mounts */
+/* A turn, in each guest if so; and its note. */
+void round_run(const struct place *p, const struct schedule *s, struct turn_result_list *turns);
+void rounds_run_due(struct turn_result_list *turns); /* on all mounts */

@@ -3,6 +3,7 @@
 
 #include "cli/output/table.h"
 
+#include <search.h>
 #include <stdlib.h>
 
 #define LISTED_OF_PROJECT_MAX 20000
@@ -18,7 +19,7 @@ static uint64_t time_at(int dir)
 
 /* Those that the directory above has for each guest, unless this one has its own of that period. */
 static void add_inherited(const struct place *p, const bool has_own[SCHEDULE_PERIODS], uint64_t now_s,
-                          json_t *list)
+                          struct schedule_info_list *list)
 {
 	const char *slash = strrchr(p->dir, '/');
 	struct place above = {.dir = mem_printf("%.*s", (int)(slash - p->dir), p->dir),
@@ -30,16 +31,16 @@ static void add_inherited(const struct place *p, const bool has_own[SCHEDULE_PER
 		(void)schedules_load(&above, &all);
 	for (unsigned i = 0; i < all.n; i++)
 		if (all.at[i].each && !has_own[all.at[i].period])
-			json_array_append_new(list, schedule_json(above.dir, &all.at[i], now_s));
+			LIST_APPEND(ctl_arena(), list, schedule_describe(above.dir, &all.at[i], now_s));
 	mem_free(all.at);
 	place_close(&above);
 }
 
-json_t *schedules_json(const struct place *p)
+struct schedule_info_list schedules_covering(const struct place *p)
 {
 	const uint64_t now_s = time_at(p->fd);
 	bool has_own[SCHEDULE_PERIODS] = {false};
-	json_t *list = json_array();
+	struct schedule_info_list list = {0};
 	struct schedules all;
 
 	(void)schedules_load(p, &all);
@@ -48,10 +49,10 @@ json_t *schedules_json(const struct place *p)
 
 		has_own[s->period] |= s->of_cluster && !s->each && !s->file[0];
 		if (!p->file || (!s->file[0] && !s->each) || schedule_is_for(p, s))
-			json_array_append_new(list, schedule_json(p->dir, s, now_s));
+			LIST_APPEND(ctl_arena(), &list, schedule_describe(p->dir, s, now_s));
 	}
 	if (!p->is_missing)
-		add_inherited(p, has_own, now_s, list);
+		add_inherited(p, has_own, now_s, &list);
 	mem_free(all.at);
 	return list;
 }
@@ -66,8 +67,13 @@ static int by_path(const void *a, const void *b)
 	return order ? order : (int)x->s.period - (int)y->s.period;
 }
 
-/* `seen` keeps one from being listed again for a second mount of its datastore. */
-static bool add_below(const char *top, json_t *seen, json_t *list)
+static int by_text(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
+/* The tree `seen` keeps one from being listed again for a second mount of its datastore. */
+static bool add_below(const char *top, void **seen, struct schedule_info_list *list)
 {
 	const int dir = open(top, OPEN_DIR);
 	struct founds all = {0};
@@ -85,10 +91,10 @@ static bool add_below(const char *top, json_t *seen, json_t *list)
 		(void)schedule_name(&f->s, name);
 		(void)schedule_value(&f->s, value);
 		key = mem_printf("%s %s", name, value);
-		if (!json_object_get(seen, key))
-			json_array_append_new(list, schedule_json(path, &f->s, all.now_s));
-		json_object_set_new_nocheck(seen, key, json_true());
-		mem_free(key);
+		if (*(char **)tsearch(key, seen, by_text) == key)
+			LIST_APPEND(ctl_arena(), list, schedule_describe(path, &f->s, all.now_s));
+		else
+			mem_free(key);
 		mem_free(path);
 	}
 	founds_free(&all);
@@ -99,77 +105,82 @@ static bool add_below(const char *top, json_t *seen, json_t *list)
 	                         : call_why(is_too_early(rc) ? REFUSAL(REFUSED_LEVEL) : rc));
 }
 
-static const char *cell_path(const json_t *row, const char *key)
+static const char *cell_path(const void *row)
 {
-	return cell_printf("%s%s", shown(ctl_text(row, key), NULL),
-	                   json_is_true(json_object_get(row, "each")) ? " (each guest)" : "");
+	const struct schedule_info *s = row;
+
+	return cell_printf("%s%s", shown(s->path, NULL), s->each ? " (each guest)" : "");
 }
 
-static const char *cell_runner(const json_t *row, const char *key)
+static const char *cell_period(const void *row)
 {
-	return json_is_true(json_object_get(row, key)) ? "the cluster" : "its own timer";
+	return schedule_period_word(((const struct schedule_info *)row)->every);
 }
 
-static const char *cell_time(const json_t *row, const char *key)
+static const char *cell_state(const void *row)
 {
-	return date_text(DATE_ZONE, ctl_number(row, key));
+	return schedule_state_word(((const struct schedule_info *)row)->state);
 }
 
-static const struct column columns[] = {
-	{"EVERY", -5, 1, ctl_text, "every"},
-	{"KEEP", 4, 2, cell_number, "keep"},
-	{"STATE", -10, 1, ctl_text, "state"},
-	{"RUN BY", -13, 1, cell_runner, "cluster"},
-	{"SET OR LAST RUN", -24, 1, cell_time, "time_ms"},
-	{"PATH", 0, 0, cell_path, "path"},
+static const char *cell_runner(const void *row)
+{
+	return ((const struct schedule_info *)row)->cluster ? "the cluster" : "its own timer";
+}
+
+static const char *cell_time(const void *row)
+{
+	return date_text(DATE_ZONE, ((const struct schedule_info *)row)->time_ms);
+}
+
+static const struct table_column columns[] = {
+	{"EVERY", -5, 1, .cell = cell_period},
+	{"KEEP", 4, 2, CELL(schedule_info, keep)},
+	{"STATE", -10, 1, .cell = cell_state},
+	{"RUN BY", -13, 1, .cell = cell_runner},
+	{"SET OR LAST RUN", -24, 1, .cell = cell_time},
+	{"PATH", 0, 0, .cell = cell_path},
 	{0},
 };
 
-static void print(const json_t *list)
+static void print(const struct schedule_info_list *list)
 {
 	bool has_local = false;
-	const json_t *one;
-	size_t i;
 
-	if (json_array_size(list) == 0)
+	if (list->n == 0)
 		puts("there is no schedule; distcloud snapshot schedule sets one");
 	else
-		table_print(columns, list);
-	json_array_foreach(list, i, one) {
-		has_local |= !json_is_true(json_object_get(one, "cluster"));
-		if (*ctl_text(one, "why"))
-			printf("%s, every %s: %s\n", cell_path(one, "path"), ctl_text(one, "every"),
-			       ctl_text(one, "why"));
+		table_print_list(columns, list);
+	FOR_EACH_IN(one, list) {
+		has_local |= !one->cluster;
+		if (*one->why)
+			printf("%s, every %s: %s\n", cell_path(one), cell_period(one), one->why);
 	}
 	if (has_local)
 		puts("notice: a schedule with its own timer ends with that machine. To hand it over to the "
 		     "cluster, repeat distcloud snapshot schedule for it as root");
 }
 
-/* Takes over `places`. */
-static enum ctl_exit list_below(const struct ctl *c, json_t *places)
+static enum ctl_exit list_below(const struct ctl *c, struct text_list places)
 {
-	json_t *list = json_array(), *seen = json_object(), *place;
-	bool good = json_array_size(places) > 0 ||
-	            fail("this machine has no FUSE mount of a datastore; run this on one that has");
-	size_t i;
+	struct schedule_listing all = {0};
+	void *seen = NULL;
+	bool good =
+		places.n > 0 || fail("this machine has no FUSE mount of a datastore; run this on one that has");
 
-	json_array_foreach(places, i, place)
-		good &= add_below(json_string_value(place), seen, list);
+	FOR_EACH_IN(place, &places)
+		good &= add_below(place, &seen, &all.schedules);
+	tdestroy(seen, mem_free);
 	if (good && c->json)
-		good = ctl_print_json(list) == CTL_OK;
-	else if (!c->json && (good || json_array_size(list) > 0))
-		print(list);
-	json_decref(seen);
-	json_decref(list);
-	json_decref(places);
+		good = PRINT_JSON(schedule_listing, &all) == CTL_OK;
+	else if (!c->json && (good || all.schedules.n > 0))
+		print(&all.schedules);
 	return good ? CTL_OK : CTL_FAILED;
 }
 
 static enum ctl_exit list_place(struct ctl *c, const struct place *p)
 {
 	if (!p->file)
-		return list_below(c, json_pack("[o]", json_string_nocheck(p->dir)));
+		return list_below(c, (struct text_list){.at = (const char *[]){p->dir, NULL}, .n = 1});
 	return fail_with(CTL_FAILED,
 	                 "%s is no directory; distcloud snapshot list shows the schedules of a file",
 	                 shown(p->given, NULL));
@@ -189,5 +200,6 @@ const struct command command_snapshot_schedules = {
 		"their states. It needs root.\n",
 	.arguments_max = 1,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(schedule_listing),
 	.run = run,
 };

@@ -115,17 +115,20 @@ bool schedule_remove(const struct place *p, const struct schedule *s)
 	       fail("cannot end the schedule of %s: %s", shown(p->given, NULL), err_text(-errno));
 }
 
-json_t *schedule_json(const char *dir, const struct schedule *s, uint64_t now_s)
+struct schedule_info *schedule_describe(const char *dir, const struct schedule *s, uint64_t now_s)
 {
-	char *path = mem_printf("%s%s%s", dir, s->file[0] ? "/" : "", s->file);
-	json_t *o = json_pack("{s:o, s:s, s:i, s:s, s:o, s:I, s:b, s:b}", "path", admin_path(path), "every",
-	                      schedule_period_word(s->period), "keep", (int)s->keep, "state",
-	                      schedule_state_word(schedule_state_at(s, now_s)), "why",
-	                      admin_text(schedule_why_at(s, now_s)), "time_ms", (json_int_t)(s->turn_s * 1000),
-	                      "cluster", s->of_cluster, "each", s->each);
+	struct arena *a = ctl_arena();
+	const char *path = arena_printf(a, "%s%s%s", dir, s->file[0] ? "/" : "", s->file);
+	const struct schedule_info info = {.path = path_as_utf8(path),
+	                                   .every = s->period,
+	                                   .keep = s->keep,
+	                                   .state = schedule_state_at(s, now_s),
+	                                   .why = arena_text(a, schedule_why_at(s, now_s)),
+	                                   .time_ms = s->turn_s * 1000,
+	                                   .cluster = s->of_cluster,
+	                                   .each = s->each};
 
-	mem_free(path);
-	return o;
+	return arena_dup(a, &info, sizeof(info));
 }
 
 /* --- the leader --- */

@@ -59,6 +59,10 @@ struct names {
 /* For a path that is not there, or with rc 0 on no mount. It may be one as status prints it. */
 bool fail_path(const char *given, int rc);
 const char *shown(const char *dir, const char *name); /* both as one path; lives until the fourth call after */
+/* A copy in ctl_arena(), as JSON has a path: escaped, unless it is UTF-8. NULL stays NULL. */
+const char *path_as_utf8(const char *path);
+void paths_append(struct text_list *list, const char *path); /* appends such a copy */
+const char *cell_file_name(const void *member); /* for CELL_BY(): a text, escaped */
 
 void place_close(struct place *p);
 int place_snapshots(const struct place *p); /* opens .snapshots */

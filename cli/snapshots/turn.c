@@ -16,7 +16,8 @@ struct turn {
 	struct schedule *s;
 	unsigned keep;
 	char name[NAME_BYTES];
-	json_t *deleted, *orphans;
+	struct text_list *deleted;
+	struct export_orphan_list *orphans;
 };
 
 /* --- names --- */
@@ -76,22 +77,9 @@ void turn_judge(struct schedule *s, enum schedule_state state)
 	text_escape(s->why, sizeof(s->why), last_failure());
 }
 
-enum schedule_state turn_state(const json_t *turn)
+struct turn_result *turn_add(struct turn_result_list *turns, const char *dir, const struct schedule *s)
 {
-	for (enum schedule_state state = 0; state < SCHEDULE_STATES; state++)
-		if (strcmp(ctl_text(turn, "state"), schedule_state_word(state)) == 0)
-			return state;
-	return SCHEDULE_FAILED;
-}
-
-json_t *turn_json(const char *dir, const struct schedule *s)
-{
-	json_t *o = schedule_json(dir, s, s->turn_s);
-
-	json_object_set_new(o, "taken", json_null());
-	json_object_set_new(o, "deleted", json_array());
-	json_object_set_new(o, "orphans", json_array());
-	return o;
+	return LIST_NEW(ctl_arena(), turns, .schedule = *schedule_describe(dir, s, s->turn_s));
 }
 
 /* --- pruning --- */
@@ -103,7 +91,7 @@ static bool prune_one(const struct turn *turn, const char *name)
 	struct taken t;
 	bool good = taken_read(p, name, &t), wanted;
 	const bool holds = good && turn->s->of_cluster && spare_last_snapshots(p, &t);
-	json_t *deleted = holds ? json_array() : json_incref(turn->deleted);
+	struct text_list unreported = {0};
 	const int dir = place_taken(p, name);
 	int *fd = mem_new_array(t.n + 1, sizeof(*fd));
 
@@ -115,12 +103,11 @@ static bool prune_one(const struct turn *turn, const char *name)
 		wanted |= flock(fd[i], LOCK_EX | LOCK_NB) < 0;
 	}
 	if (good && !wanted)
-		good = snapshot_expire(p, &t, deleted, turn->orphans);
+		good = snapshot_expire(p, &t, holds ? &unreported : turn->deleted, turn->orphans);
 	for (unsigned i = 0; i < t.n; i++)
 		shut(fd[i]);
 	mem_free(fd);
 	shut(dir);
-	json_decref(deleted);
 	taken_free(&t);
 	return good;
 }
@@ -216,7 +203,7 @@ static bool take(const struct turn *t)
 	if (rc != REFUSAL(REFUSED_LIMIT))
 		return rc == 0;
 	first.orphans = NULL;
-	return prune(&first) && json_array_size(t->deleted) > 0 && snapshot_take(t->p, t->name) == 0;
+	return prune(&first) && t->deleted->n > 0 && snapshot_take(t->p, t->name) == 0;
 }
 
 /* Schedules of one period share their names. So that of the cluster deletes nothing that another one keeps. */
@@ -254,10 +241,10 @@ static bool follows_gap(const struct schedule *s, uint64_t now_s)
 	return state == SCHEDULE_STOPPED || (state == SCHEDULE_CLOCK && s->turn_s > now_s);
 }
 
-json_t *turn_take(const struct place *p, struct schedule *s, uint64_t now_s)
+void turn_take(const struct place *p, struct schedule *s, uint64_t now_s, struct turn_result_list *turns)
 {
-	struct turn t = {p, s, s->keep, .deleted = json_array(), .orphans = json_array()};
-	json_t *o;
+	struct turn_result *result = LIST_NEW(ctl_arena(), turns, 0);
+	struct turn t = {p, s, s->keep, .deleted = &result->deleted, .orphans = &result->orphans};
 	bool due;
 
 	if (s->of_cluster && follows_gap(s, now_s))
@@ -273,17 +260,13 @@ json_t *turn_take(const struct place *p, struct schedule *s, uint64_t now_s)
 		turn_judge(s, SCHEDULE_SKIPPED);
 	else if ((due && !take(&t)) || !prune(&t))
 		turn_judge(s, SCHEDULE_FAILED);
-	if (s->of_cluster && json_array_size(t.orphans) > 0) {
-		const json_t *first = json_array_get(t.orphans, 0);
+	if (s->of_cluster && t.orphans->n > 0) {
+		const struct export_orphan *first = t.orphans->at[0];
 
-		fail("%s is the last export of %s", ctl_text(first, "snapshot"),
-		     shown(p->dir, ctl_text(first, "name")));
+		fail("%s is the last export of %s", first->snapshot, shown(p->dir, first->name));
 		turn_judge(s, SCHEDULE_HOLDING);
 	}
-	o = turn_json(p->dir, s);
+	result->schedule = *schedule_describe(p->dir, s, s->turn_s);
 	if (due && exists(p, t.name))
-		json_object_set_new(o, "taken", json_string(t.name));
-	json_object_set_new(o, "deleted", t.deleted);
-	json_object_set_new(o, "orphans", t.orphans);
-	return o;
+		FIELD_SET(result, taken, arena_text(ctl_arena(), t.name));
 }

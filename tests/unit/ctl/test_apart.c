@@ -9,29 +9,29 @@
 #define DIES 7
 #define LONG_BYTES 200000 /* more than a pipe holds */
 
-static json_t *job(void *ctx, unsigned i)
+static void job(void *ctx, unsigned i, struct turn_result_list *turns)
 {
 	while (i == HANGS)
 		pause();
 	if (i == DIES)
 		(void)raise(SIGKILL);
-	return json_pack("[i, s]", (int)i, (const char *)ctx);
+	LIST_NEW(ctl_arena(), turns, .schedule.keep = i, .taken = ctx);
 }
 
 Test(apart, a_job_that_hangs_or_dies_stops_no_other)
 {
 	char *text = mem_new(LONG_BYTES + 1);
-	json_t *results;
+	const struct turn_report *results;
 
 	memset(text, 'x', LONG_BYTES);
 	results = apart_on_each(&(const struct apart){JOBS, 5, job, text});
-	cr_assert_eq(json_array_size(results), JOBS);
 	for (unsigned i = 0; i < JOBS; i++) {
-		json_t *wanted = i == HANGS || i == DIES ? json_null() : job(text, i);
+		const bool answers = i != HANGS && i != DIES;
 
-		cr_assert(json_equal(json_array_get(results, i), wanted), "job %u", i);
-		json_decref(wanted);
+		cr_assert_eq(!results[i].invalid, answers, "job %u", i);
+		cr_assert_eq(results[i].turns.n, answers ? 1 : 0, "job %u", i);
+		FOR_EACH_IN(turn, &results[i].turns)
+			cr_assert(turn->schedule.keep == i && strcmp(turn->taken, text) == 0, "job %u", i);
 	}
-	json_decref(results);
 	mem_free(text);
 }
