@@ -9,11 +9,11 @@
 
 static bool is_its(const struct run *r, const char *name)
 {
-	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has_config && strcmp(name, CONFIG_FILE) == 0) ||
+	bool is = strcmp(name, MANIFEST_FILE) == 0 || (r->m.has.config && strcmp(name, CONFIG_FILE) == 0) ||
 	          strcmp(name, DISTRUST_FILE) == 0 || strcmp(name, UNPROVEN_FILE) == 0;
 
-	for (unsigned i = 0; !is && i < r->m.n; i++) {
-		char *export = export_name(&r->m.file[i]);
+	for (unsigned i = 0; !is && i < r->m.files.n; i++) {
+		char *export = export_name(r->m.files.at[i]);
 
 		is = strcmp(name, export) == 0;
 		mem_free(export);
@@ -21,7 +21,7 @@ static bool is_its(const struct run *r, const char *name)
 	return is;
 }
 
-static bool has_only_its_own(const struct history *h, const struct run *r, json_t *row)
+static bool has_only_its_own(const struct history *h, const struct run *r, struct guest_result *row)
 {
 	const int dir = dir_open(h->fd, r->dir);
 	struct names names = {0};
@@ -92,22 +92,22 @@ static char *why_spared(const struct night *n, const struct history *h, unsigned
 
 		if (strcmp(m->mark, n->mark) != 0)
 			return mem_printf("was made on another machine, or under another path of the target");
-		for (unsigned k = 0; k < m->n; k++)
-			if (!is_in_later_run(h, to, m->file[k].name) && !is_passing(m->file[k].name))
-				return mem_printf("has the last copy of %s", shown(m->file[k].name, NULL));
+		for (unsigned k = 0; k < m->files.n; k++)
+			if (!is_in_later_run(h, to, m->files.at[k]->name) && !is_passing(m->files.at[k]->name))
+				return mem_printf("has the last copy of %s", shown(m->files.at[k]->name, NULL));
 	}
 	return NULL;
 }
 
-static bool plan_chain(const struct night *n, struct history *h, unsigned from, unsigned to, json_t *row)
+static bool plan_chain(const struct night *n, struct history *h, unsigned from, unsigned to,
+                       struct guest_result *row)
 {
 	char *why = why_spared(n, h, from, to);
 	const bool goes = !why;
 
 	if (why)
-		json_array_append_new(
-			json_object_get(row, "spared"),
-			json_pack("{s:s, s:o}", "chain", h->at[from]->name, "why", admin_path(why)));
+		LIST_NEW(ctl_arena(), &row->spared, .chain = arena_text(ctl_arena(), h->at[from]->name),
+		         .why = path_as_utf8(why));
 	for (unsigned i = from; i < to; i++)
 		h->at[i]->expires = goes;
 	mem_free(why);
@@ -115,7 +115,7 @@ static bool plan_chain(const struct night *n, struct history *h, unsigned from, 
 }
 
 /* A run without a manifest may belong to the chain before it, so nothing from that chain on can go. */
-bool expire_plan(const struct night *n, struct history *h, json_t *row)
+bool expire_plan(const struct night *n, struct history *h, struct guest_result *row)
 {
 	const char *since = h->at[h->n - 1]->m.since;
 	const unsigned first = n->settings->keep ? first_kept(n, h) : 0;
@@ -136,10 +136,10 @@ bool expire_plan(const struct night *n, struct history *h, json_t *row)
 		if (i < first && !has_only_its_own(h, r, row))
 			break;
 	}
-	if (json_array_size(json_object_get(row, "spared")) > SPARED_MANY)
+	if (row->spared.n > SPARED_MANY)
 		row_warn(row,
 		         "%zu old chains in %s stay and fill the target; remove those that you do not need",
-		         json_array_size(json_object_get(row, "spared")), shown(h->path, NULL));
+		         row->spared.n, shown(h->path, NULL));
 	return any;
 }
 
@@ -153,7 +153,7 @@ static int compare_piece(void *ctx, uint64_t off, struct span bytes, uint8_t *sp
 }
 
 static int compare_file(const struct history *h, const struct run *r, const struct saved *s, int fd,
-                        json_t *row)
+                        struct guest_result *row)
 {
 	struct content snapshot = {.fd = fd, .size = s->size};
 	struct layers *l;
@@ -186,17 +186,17 @@ static int compare_file(const struct history *h, const struct run *r, const stru
 	return rc;
 }
 
-int expire_compare(const struct history *h, const int *fd, json_t *row)
+int expire_compare(const struct history *h, const int *fd, struct guest_result *row)
 {
 	const struct run *r = h->at[h->n - 1];
 	int rc = 0;
 
-	for (unsigned i = 0; rc >= 0 && rc != COMPARED_WRONG && i < r->m.n; i++) {
-		const int one = compare_file(h, r, &r->m.file[i], fd[i], row);
+	for (unsigned i = 0; rc >= 0 && rc != COMPARED_WRONG && i < r->m.files.n; i++) {
+		const int one = compare_file(h, r, r->m.files.at[i], fd[i], row);
 
 		rc = one < 0 ? one : MAX(rc, one);
 	}
-	admin_put_bool(row, "compared", rc >= 0);
+	row->compared = rc >= 0;
 	return rc;
 }
 
@@ -214,20 +214,21 @@ static int remove_run(const struct history *h, const struct run *r)
 }
 
 /* The index forgets them first, and the newest goes first: what a kill leaves can be restored. */
-bool expire_delete(const struct night *n, struct history *h, json_t *row)
+bool expire_delete(const struct night *n, struct history *h, struct guest_result *row)
 {
+	unsigned left = h->n;
+	int rc = 0;
+
 	for (unsigned i = 0; i < h->n; i++)
 		h->at[i]->is_absent |= h->at[i]->expires;
 	history_note(h, false);
 	if (!target_save(n->target))
 		return false;
-	for (unsigned i = h->n; i-- > 0;) {
-		const int rc = h->at[i]->expires ? remove_run(h, h->at[i]) : 0;
-
-		if (rc < 0)
-			return fail("cannot delete %s: %s", shown(h->path, h->at[i]->name), err_text(rc));
+	for (; left > 0; left--)
+		if (h->at[left - 1]->expires && (rc = remove_run(h, h->at[left - 1])) < 0)
+			break;
+	for (unsigned i = left; i < h->n; i++)
 		if (h->at[i]->expires)
-			json_array_insert_new(json_object_get(row, "deleted"), 0, json_string(h->at[i]->name));
-	}
-	return true;
+			paths_append(&row->deleted, h->at[i]->name);
+	return rc == 0 || fail("cannot delete %s: %s", shown(h->path, h->at[left - 1]->name), err_text(rc));
 }

@@ -182,7 +182,7 @@ int plain_write(int dir, const char *name, struct span text)
 int plain_measure(int dir, const char *name, struct stored *out)
 {
 	const int fd = plain_open(dir, name);
-	uint8_t *bytes;
+	uint8_t *bytes, *digest = arena_alloc(ctl_arena(), TLS_DIGEST_BYTES);
 	EVP_MD_CTX *sum;
 	ssize_t n;
 	int rc;
@@ -196,7 +196,8 @@ int plain_measure(int dir, const char *name, struct stored *out)
 	for (out->bytes = 0; (n = read(fd, bytes, READ_BYTES)) > 0; out->bytes += (uint64_t)n)
 		CHECK(EVP_DigestUpdate(sum, bytes, (size_t)n));
 	rc = n < 0 ? -errno : 0;
-	CHECK(EVP_DigestFinal_ex(sum, out->digest, NULL));
+	CHECK(EVP_DigestFinal_ex(sum, digest, NULL));
+	out->sha256 = (struct span){digest, TLS_DIGEST_BYTES};
 	EVP_MD_CTX_free(sum);
 	mem_free(bytes);
 	close(fd);

@@ -12,15 +12,15 @@
 
 /* --- rows --- */
 
-json_t *guest_row(const char *name, const char *source, const char *state)
+struct guest_result *guest_row(const char *name, const char *source, enum guest_state state)
 {
-	return json_pack("{s:o, s:o, s:s, s:n, s:n, s:i, s:b, s:[], s:[], s:[], s:[], s:[], s:n}", "guest",
-	                 admin_path(name), "source", admin_path(source), "state", state, "run", "new_chain",
-	                 "data_bytes", 0, "compared", false, "deleted", "spared", "former", "lacks", "warnings",
-	                 "why");
+	const struct guest_result row = {
+		.guest = path_as_utf8(name), .source = path_as_utf8(source), .state = state};
+
+	return arena_dup(ctl_arena(), &row, sizeof(row));
 }
 
-void row_warn(json_t *row, const char *fmt, ...)
+void row_warn(struct guest_result *row, const char *fmt, ...)
 {
 	char text[4 * PATH_MAX];
 	va_list ap;
@@ -29,7 +29,7 @@ void row_warn(json_t *row, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	ctl_warn("warning: %s", text);
-	json_array_append_new(json_object_get(row, "warnings"), admin_path(text));
+	paths_append(&row->warnings, text);
 }
 
 /* --- a snapshot's files --- */
@@ -69,7 +69,7 @@ struct backup {
 	const struct run *last; /* with a manifest; NULL: none */
 	struct run *run;        /* this one, the last of the history */
 	struct shot old, new;   /* both in the order of this run's files */
-	json_t *row;
+	struct guest_result *row;
 };
 
 /* Behind all others, whatever the clock says. */
@@ -100,30 +100,25 @@ static uint32_t mode_of(const struct place *guest, const struct saved *s, uint32
 /* With an ACL the group's bits are its mask, and the others' may not hold for all others. */
 static struct owner owner_of(const struct stat *st, uint32_t mode, bool has_acl)
 {
-	return (struct owner){st->st_uid, st->st_gid, mode & (has_acl ? 07700 : 07777)};
+	return (struct owner){.uid = st->st_uid, .gid = st->st_gid, .mode = mode & (has_acl ? 07700 : 07777)};
 }
 
 static bool add_file(struct backup *b, int dir, const char *name)
 {
 	struct manifest *m = &b->run->m;
-	int rc = m->n == SNAPSHOT_FILES_MAX ? -E2BIG : shot_add(&b->new, dir, name);
+	int rc = m->files.n == SNAPSHOT_FILES_MAX ? -E2BIG : shot_add(&b->new, dir, name);
 	const struct facts *f;
 	struct saved *s;
 	struct stat st;
 
-	if (rc == 0 && fstat(b->new.fd[m->n], &st) < 0)
+	if (rc == 0 && fstat(b->new.fd[m->files.n], &st) < 0)
 		rc = -errno;
 	if (rc < 0)
 		return fail("cannot read the snapshot of %s: %s", shown(b->guest->dir, name), call_why(rc));
-	f = &b->new.facts[m->n];
-	s = &m->file[m->n++];
-	*s = (struct saved){.size = f->size,
-	                    .ino = f->ino,
-	                    .taken_ms = f->taken_ms,
-	                    .origin = f->point.origin,
-	                    .epoch = f->point.epoch,
-	                    .mtime_s = st.st_mtime};
-	snprintf(s->name, sizeof(s->name), "%s", name);
+	f = &b->new.facts[m->files.n];
+	s = LIST_NEW(ctl_arena(), &m->files, .name = arena_text(ctl_arena(), name), .size = f->size,
+	             .ino = f->ino, .taken_ms = f->taken_ms, .origin = f->point.origin, .epoch = f->point.epoch,
+	             .mtime_s = st.st_mtime);
 	/* Only its owner can read the snapshot of a file with an ACL. */
 	s->owner = owner_of(&st, mode_of(b->guest, s, st.st_mode | S_IWUSR), !(st.st_mode & 044));
 	return true;
@@ -155,12 +150,12 @@ static void open_bases(struct backup *b)
 	held_name(b->last->m.mark, b->last->name, b->old.name);
 	(void)taken_read(b->guest, b->old.name, &t);
 	dir = place_taken(b->guest, b->old.name);
-	for (unsigned i = 0; i < m->n; i++) {
+	for (unsigned i = 0; i < m->files.n; i++) {
 		bool is_there = false;
 
 		for (unsigned k = 0; k < t.n; k++)
-			is_there |= strcmp(t.file[k].name, m->file[i].name) == 0;
-		(void)shot_add(&b->old, is_there ? dir : -ENOENT, m->file[i].name);
+			is_there |= strcmp(t.file[k].name, m->files.at[i]->name) == 0;
+		(void)shot_add(&b->old, is_there ? dir : -ENOENT, m->files.at[i]->name);
 	}
 	taken_free(&t);
 	shut(dir);
@@ -171,9 +166,9 @@ static bool is_same_guest(const struct backup *b)
 {
 	bool is = false;
 
-	for (unsigned i = 0; i < b->run->m.n; i++)
-		for (unsigned k = 0; k < b->last->m.n; k++)
-			is |= b->run->m.file[i].origin == b->last->m.file[k].origin;
+	for (unsigned i = 0; i < b->run->m.files.n; i++)
+		for (unsigned k = 0; k < b->last->m.files.n; k++)
+			is |= b->run->m.files.at[i]->origin == b->last->m.files.at[k]->origin;
 	return is && (!b->last->m.label[0] || strcmp(b->last->m.label, b->run->m.label) == 0);
 }
 
@@ -186,34 +181,35 @@ static bool mark_chain(struct backup *b, const char *mark)
 	const int rc = dir < 0 ? dir : plain_write(dir, mark, span_of(""));
 
 	for (unsigned i = 0; i < h->n; i++)
-		h->at[i]->is_unproven |= h->at[i] != b->run && strcmp(h->at[i]->m.chain, chain) == 0;
+		h->at[i]->is_unproven |=
+			h->at[i] != b->run && h->at[i]->is_known && strcmp(h->at[i]->m.chain, chain) == 0;
 	shut(dir);
 	return rc == 0 || fail("cannot mark the chain %s as %s: %s", shown(h->path, chain), mark, err_text(rc));
 }
 
-/* Why file `i` cannot build on `before`; NULL: it can. */
-static const char *why_not_on(struct backup *b, unsigned i, const struct saved *before)
+/* Why file `i` cannot build on `before`, or CHAIN_CONTINUES. */
+static enum new_chain why_not_on(struct backup *b, unsigned i, const struct saved *before)
 {
 	const uint64_t incarnation = incarnation_first_epoch(2);
 	const struct facts *old = &b->old.facts[i];
 	struct layers *l;
 	char *fault;
 
-	if (before->epoch / incarnation != b->run->m.file[i].epoch / incarnation)
-		return "catalog-restored";
+	if (before->epoch / incarnation != b->run->m.files.at[i]->epoch / incarnation)
+		return CHAIN_CATALOG_RESTORED;
 	if (old->damaged || old->before_loss)
-		return "loss-accepted";
+		return CHAIN_LOSS_ACCEPTED;
 	if (b->old.fd[i] < 0 || old->ino != before->ino || old->taken_ms != before->taken_ms ||
 	    old->size != before->size || old->point.origin != before->origin)
-		return "no-snapshot";
+		return CHAIN_NO_SNAPSHOT;
 	fault = layers_open(&b->history, b->last, before, false, &l);
 	layers_close(l);
 	if (!fault)
-		return NULL;
+		return CHAIN_CONTINUES;
 	row_warn(b->row, "%s", fault);
 	mem_free(fault);
 	(void)mark_chain(b, UNPROVEN_FILE);
-	return "damaged";
+	return CHAIN_DAMAGED;
 }
 
 static bool is_due(const struct backup *b)
@@ -227,56 +223,56 @@ static bool is_due(const struct backup *b)
 	return now < began || now - began >= every || runs >= CHAIN_RUNS_MAX;
 }
 
-/* NULL: the chain goes on. A file that is new, or has replaced another, is whole within it. */
-static const char *why_new_chain(struct backup *b)
+/* A file that is new, or has replaced another, is whole within it. */
+static enum new_chain why_new_chain(struct backup *b)
 {
 	struct manifest *m = &b->run->m;
 	bool any = false;
 
 	if (!b->last)
-		return "first";
+		return CHAIN_FIRST;
 	open_bases(b);
 	if (!is_same_guest(b))
-		return "first";
-	snprintf(m->since, sizeof(m->since), "%s", b->last->m.since);
+		return CHAIN_FIRST;
+	m->since = b->last->m.since;
 	if (b->last->fault || b->last->is_unproven || b->last != b->history.at[b->history.n - 2])
-		return "damaged";
+		return CHAIN_DAMAGED;
 	if (strcmp(b->last->m.mark, m->mark) != 0)
-		return "other-job";
+		return CHAIN_OTHER_JOB;
 	if (is_due(b))
-		return "interval";
-	for (unsigned i = 0; i < m->n; i++) {
-		const struct saved *before = manifest_file(&b->last->m, m->file[i].name);
-		const char *why;
+		return CHAIN_INTERVAL;
+	for (unsigned i = 0; i < m->files.n; i++) {
+		const struct saved *before = manifest_file(&b->last->m, m->files.at[i]->name);
+		enum new_chain why;
 
-		if (!before || before->origin != m->file[i].origin)
+		if (!before || before->origin != m->files.at[i]->origin)
 			continue;
 		why = why_not_on(b, i, before);
 		if (why)
 			return why;
-		any = m->file[i].changes = true;
+		any = m->files.at[i]->changes = true;
 	}
-	return any ? NULL : "replaced";
+	return any ? CHAIN_CONTINUES : CHAIN_REPLACED;
 }
 
-static void join_chain(struct backup *b, const char *why_new)
+static void join_chain(struct backup *b, enum new_chain why_new)
 {
 	struct manifest *m = &b->run->m;
 
-	json_object_set_new(b->row, "new_chain", why_new ? json_string(why_new) : json_null());
+	b->row->new_chain = why_new;
 	b->run->parent = why_new ? NULL : b->last;
 	m->chain_ms = why_new ? m->time_ms : b->last->m.chain_ms;
-	snprintf(m->parent, sizeof(m->parent), "%s", why_new ? "" : b->last->name);
-	memcpy(m->chain, why_new ? m->run : b->last->m.chain, sizeof(m->chain));
-	for (unsigned i = 0; why_new && i < m->n; i++)
-		m->file[i].changes = false;
+	m->parent = why_new ? "" : b->last->name;
+	m->chain = why_new ? m->run : b->last->m.chain;
+	for (unsigned i = 0; why_new && i < m->files.n; i++)
+		m->files.at[i]->changes = false;
 }
 
 /* --- writing --- */
 
 static bool write_export(struct backup *b, int dir, unsigned i)
 {
-	struct saved *s = &b->run->m.file[i];
+	struct saved *s = b->run->m.files.at[i];
 	char *name = export_name(s), *backing = backing_name(b->run, s);
 	char *from = place_path(b->guest, b->new.name, s->name);
 	char *to = mem_printf("%s/%s/%s", b->history.path, b->run->dir, name);
@@ -303,12 +299,12 @@ static bool write_files(struct backup *b, int dir)
 	char *text;
 	int rc;
 
-	json_array_clear(m->lacks);
+	FIELD_CLEAR(m, lacks);
 	if (!lacks_of_proxmox(b->guest, dir, m))
 		return false;
-	lacks_of_directory(b->guest, m->lacks);
-	for (unsigned i = 0; i < m->n; i++)
-		if (!write_export(b, dir, i) || !lacks_of_disk(&b->history, b->run, &m->file[i]))
+	lacks_of_directory(b->guest, &m->lacks);
+	for (unsigned i = 0; i < m->files.n; i++)
+		if (!write_export(b, dir, i) || !lacks_of_disk(&b->history, b->run, m->files.at[i]))
 			return false;
 	text = manifest_print(m);
 	rc = plain_write(dir, MANIFEST_FILE, span_of(text));
@@ -317,7 +313,7 @@ static bool write_files(struct backup *b, int dir)
 	       fail("cannot write the manifest in %s: %s", shown(b->history.path, NULL), err_text(rc));
 }
 
-static bool write_run(struct backup *b, const char *why_new)
+static bool write_run(struct backup *b, enum new_chain why_new)
 {
 	struct history *h = &b->history;
 	struct stat st = {0};
@@ -359,7 +355,7 @@ static bool write_and_prove(struct backup *b)
 	rc = dir_remove(b->history.fd, b->run->dir);
 	if (rc < 0)
 		return fail("cannot delete %s: %s", shown(b->history.path, b->run->dir), err_text(rc));
-	rc = write_run(b, "damaged") ? expire_compare(&b->history, b->new.fd, b->row) : -1;
+	rc = write_run(b, CHAIN_DAMAGED) ? expire_compare(&b->history, b->new.fd, b->row) : -1;
 	return rc <= 0 ? rc == 0
 	               : fail("even a whole backup of %s %s; check the disks of the target, and this "
 	                      "machine's memory",
@@ -396,7 +392,7 @@ static void tell_faults(struct backup *b)
 }
 
 /* The directory gets one at its first backup. It stays "" for a caller who may not set that. */
-static void read_label(const struct backup *b, const char *run, char out[MARK_BYTES])
+static const char *read_label(const struct backup *b, const char *run)
 {
 	char label[MARK_BYTES];
 
@@ -405,7 +401,8 @@ static void read_label(const struct backup *b, const char *run, char out[MARK_BY
 		(void)fsetxattr(b->guest->fd, LABEL_XATTR, label, strlen(label), XATTR_CREATE);
 	memset(label, 0, sizeof(label));
 	if (fgetxattr(b->guest->fd, LABEL_XATTR, label, sizeof(label) - 1) > 0 && is_mark(label))
-		memcpy(out, label, sizeof(label));
+		return arena_text(ctl_arena(), label);
+	return "";
 }
 
 static bool begin(struct backup *b, const char *source)
@@ -418,8 +415,7 @@ static bool begin(struct backup *b, const char *source)
 	if (b->last && !is_text_of(b->last->m.source, source))
 		return fail(
 			"%s has the backups of %s, which is another directory; choose another target for %s",
-			shown(h->path, NULL), shown(json_string_value(b->last->m.source), NULL),
-			shown(b->guest->dir, NULL));
+			shown(h->path, NULL), shown(b->last->m.source, NULL), shown(b->guest->dir, NULL));
 	tell_faults(b);
 	name_run(b, name);
 	if (!is_run_name(name) || (h->n > 0 && strcmp(name, h->at[h->n - 1]->name) <= 0))
@@ -432,16 +428,14 @@ static bool begin(struct backup *b, const char *source)
 	b->run->is_known = true;
 	snprintf(b->run->dir, sizeof(b->run->dir), "%s" PART_ENDING, name);
 	m = &b->run->m;
-	m->guest = admin_path(h->guest);
-	m->source = admin_path(source);
-	m->lacks = json_array();
+	m->guest = h->guest;
+	m->source = source;
 	m->time_ms = b->night->time_ms;
 	m->owner = owner_of(&b->guest->st, b->guest->st.st_mode,
 	                    fgetxattr(b->guest->fd, "system.posix_acl_access", NULL, 0) > 0);
-	memcpy(m->run, name, sizeof(name));
-	memcpy(m->since, name, sizeof(name));
-	memcpy(m->mark, b->night->mark, sizeof(m->mark));
-	read_label(b, name, m->label);
+	m->run = m->since = arena_text(ctl_arena(), name);
+	m->mark = b->night->mark;
+	m->label = read_label(b, name);
 	return guest_release_files(b->guest, m->mark, b->last ? b->last->name : NULL);
 }
 
@@ -449,17 +443,15 @@ static void tell_result(struct backup *b)
 {
 	const struct history *h = &b->history;
 	const struct manifest *m = &b->run->m;
-	uint64_t data = 0;
 
-	for (unsigned i = 0; i < m->n; i++)
-		data += m->file[i].data_bytes;
-	admin_put(b->row, "data_bytes", data);
-	admin_put_text(b->row, "state", "saved");
-	admin_put_text(b->row, "run", m->run);
-	json_object_set(b->row, "lacks", m->lacks);
+	FOR_EACH_IN(s, &m->files)
+		b->row->data_bytes += s->data_bytes;
+	b->row->state = GUEST_SAVED;
+	b->row->run = m->run;
+	b->row->lacks = m->lacks;
 	for (unsigned i = 0; i < h->n && strcmp(h->at[i]->name, m->since) < 0; i++)
 		if (h->at[i]->is_known)
-			json_array_append_new(json_object_get(b->row, "former"), json_string(h->at[i]->name));
+			paths_append(&b->row->former, h->at[i]->name);
 }
 
 static void finish(struct backup *b)
@@ -469,9 +461,9 @@ static void finish(struct backup *b)
 	tell_result(b);
 	if (!guest_release(b->guest, m->mark, m->run) ||
 	    (b->last && strcmp(b->last->m.mark, m->mark) != 0 && !held_remove(b->guest, b->old.name)))
-		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
+		paths_append(&b->row->warnings, last_failure());
 	if (!expire_delete(b->night, &b->history, b->row))
-		json_array_append_new(json_object_get(b->row, "warnings"), admin_path(last_failure()));
+		paths_append(&b->row->warnings, last_failure());
 }
 
 /* A run that got its name stays, and so does its snapshot. */
@@ -482,16 +474,16 @@ static void give_up(struct backup *b)
 	if (b->history.fd >= 0 && dir_remove(b->history.fd, b->run->dir) == 0)
 		(void)unlinkat(b->history.target->fd, b->history.guest,
 		               AT_REMOVEDIR); /* unless it has others */
-	if (b->run->m.n > 0)
+	if (b->run->m.files.n > 0)
 		(void)held_remove(b->guest, b->new.name);
 }
 
-json_t *guest_back_up(const struct night *n, const struct place *guest)
+struct guest_result *guest_back_up(const struct night *n, const struct place *guest)
 {
 	const char *name = strrchr(guest->dir, '/') + 1;
 	char *source = ctl_datastore_path(guest->dir);
 	struct backup b = {
-		.night = n, .guest = guest, .history.fd = -1, .row = guest_row(name, source, "failed")};
+		.night = n, .guest = guest, .history.fd = -1, .row = guest_row(name, source, GUEST_FAILED)};
 	bool good = strncmp(name, OWN_PREFIX, strlen(OWN_PREFIX)) != 0 ||
 	            fail("%s has a name that a target needs for itself; rename it", shown(guest->dir, NULL));
 
@@ -502,7 +494,7 @@ json_t *guest_back_up(const struct night *n, const struct place *guest)
 	if (good) {
 		finish(&b);
 	} else {
-		json_object_set_new(b.row, "why", admin_path(last_failure()));
+		FIELD_SET(b.row, why, path_as_utf8(last_failure()));
 		give_up(&b);
 	}
 	history_unload(&b.history);

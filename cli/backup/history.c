@@ -48,7 +48,7 @@ char *run_check(const struct history *h, const struct run *r, const char *file, 
 		*is_unread = rc < 0;
 	if (rc < 0)
 		return run_unread(h, r, file, rc);
-	if (found.bytes != wanted->bytes || memcmp(found.digest, wanted->digest, sizeof(found.digest)) != 0)
+	if (found.bytes != wanted->bytes || memcmp(found.sha256.p, wanted->sha256.p, TLS_DIGEST_BYTES) != 0)
 		return run_fault(h, r, file, "has changed: its checksum is not that of the manifest");
 	return NULL;
 }
@@ -69,12 +69,12 @@ static char *size_fault(const struct history *h, const struct run *r, int dir, c
 
 static char *files_fault(const struct history *h, const struct run *r, int dir)
 {
-	char *fault = r->m.has_config ? size_fault(h, r, dir, CONFIG_FILE, &r->m.config) : NULL;
+	char *fault = r->m.has.config ? size_fault(h, r, dir, CONFIG_FILE, &r->m.config) : NULL;
 
-	for (unsigned i = 0; !fault && i < r->m.n; i++) {
-		char *name = export_name(&r->m.file[i]);
+	for (unsigned i = 0; !fault && i < r->m.files.n; i++) {
+		char *name = export_name(r->m.files.at[i]);
 
-		fault = size_fault(h, r, dir, name, &r->m.file[i].export);
+		fault = size_fault(h, r, dir, name, &r->m.files.at[i]->export);
 		mem_free(name);
 	}
 	return fault;
@@ -84,7 +84,7 @@ static char *read_manifest(const struct history *h, struct run *r, int dir)
 {
 	struct span text;
 	const int rc = plain_read(dir, MANIFEST_FILE, MANIFEST_BYTES_MAX, &text);
-	const char *why = rc < 0 ? NULL : manifest_parse(text, &r->m);
+	const char *why = rc < 0 ? NULL : manifest_parse(&r->arena, text, &r->m);
 
 	span_free(&text);
 	if (rc < 0)
@@ -165,7 +165,7 @@ void history_drop(struct history *h, unsigned i)
 	for (unsigned k = i; k < h->n; k++)
 		if (h->at[k]->parent == r)
 			h->at[k]->parent = NULL;
-	manifest_free(&r->m);
+	arena_free(&r->arena);
 	mem_free(r->fault);
 	mem_free(r);
 }
@@ -186,7 +186,7 @@ static int by_name(const void *a, const void *b)
 bool history_load(const struct target *t, const char *guest, struct history *out)
 {
 	struct names names = {0};
-	const json_t *run;
+	const struct index_entry *entry = target_entry(t, guest);
 	size_t i;
 	int rc;
 
@@ -200,8 +200,8 @@ bool history_load(const struct target *t, const char *guest, struct history *out
 	names_free(&names);
 	if (rc < 0)
 		return fail("%s: %s", shown(out->path, NULL), err_text(rc));
-	json_array_foreach(json_object_get(target_entry(t, guest), "runs"), i, run)
-		add_once(out, json_string_value(run));
+	for (i = 0; entry && i < entry->runs.n; i++)
+		add_once(out, entry->runs.at[i]->name);
 	if (out->n > 0)
 		qsort(out->at, out->n, sizeof(struct run *), by_name);
 	for (i = 0; i < out->n; i++)
@@ -229,19 +229,17 @@ const struct run *history_last_known(const struct history *h)
 
 void history_note(const struct history *h, bool is_gone)
 {
-	json_t *index = h->target->index, *runs = json_array(), *entry = json_object();
-	const json_t *old = target_entry(h->target, h->guest);
+	struct index_entry_list *index = h->target->index;
+	const struct index_entry *old = target_entry(h->target, h->guest);
+	struct index_run_list runs = {0};
+	struct arena *a = ctl_arena();
 
-	for (size_t i = 0; old; i++)
-		if (json_array_get(index, i) == old && json_array_remove(index, i) == 0)
-			old = NULL;
+	for (size_t i = 0; i < index->n; i++)
+		if (index->at[i] == old)
+			list_remove(index, i);
 	for (unsigned i = 0; i < h->n; i++)
 		if (!h->at[i]->is_absent)
-			json_array_append_new(runs, json_string(h->at[i]->name));
-	admin_put_path(entry, h->guest);
-	admin_put_bool(entry, "gone", is_gone);
-	json_object_set_new(entry, "runs", runs);
-	if (json_array_size(runs) > 0)
-		json_array_append(index, entry);
-	json_decref(entry);
+			LIST_NEW(a, &runs, .name = arena_text(a, h->at[i]->name));
+	if (runs.n > 0)
+		LIST_NEW(a, index, .path = arena_text(a, h->guest), .gone = is_gone, .runs = runs);
 }

@@ -8,7 +8,7 @@
 #define HEADER_BYTES 65536u
 #define PROXMOX_DISK "^(ide|sata|scsi|virtio|efidisk|tpmstate|rootfs|mp|unused)[0-9]*: *"
 
-PRINTF(2, 3) static void lack(json_t *lacks, const char *fmt, ...)
+PRINTF(2, 3) static void lack(struct text_list *lacks, const char *fmt, ...)
 {
 	char text[2048];
 	va_list ap;
@@ -16,8 +16,8 @@ PRINTF(2, 3) static void lack(json_t *lacks, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	if (json_array_size(lacks) <= LACKS_MAX)
-		json_array_append_new(lacks, admin_path(json_array_size(lacks) < LACKS_MAX ? text : "more"));
+	if (lacks->n <= LACKS_MAX)
+		paths_append(lacks, lacks->n < LACKS_MAX ? text : "more");
 }
 
 const char *lacks_kind(const struct dirent *e)
@@ -27,7 +27,7 @@ const char *lacks_kind(const struct dirent *e)
 	                             : "not a regular file";
 }
 
-void lacks_of_directory(const struct place *guest, json_t *lacks)
+void lacks_of_directory(const struct place *guest, struct text_list *lacks)
 {
 	struct names names;
 
@@ -47,7 +47,7 @@ static void lack_named(struct manifest *m, const struct saved *s, const char *ki
 	const char *beside = name->text + (strncmp(name->text, "./", 2) == 0 ? 2 : 0);
 
 	if (name->is_there && !manifest_file(m, beside))
-		lack(m->lacks, "the %s file \"%s\" of %s, unless that is a raw disk", kind,
+		lack(&m->lacks, "the %s file \"%s\" of %s, unless that is a raw disk", kind,
 		     shown(name->text, NULL), shown(s->name, NULL));
 }
 
@@ -76,47 +76,53 @@ bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s
 
 /* --- Proxmox VE: STORAGE/images/VMID, and STORAGE/guests/VMID.json (Copies.pm) --- */
 
-/* "STORAGE:VMID/NAME", with the template's in between for a linked clone. */
-static bool is_here(const struct manifest *m, const json_t *storages, const char *volume)
-{
-	char *storage = mem_printf("%.*s", (int)strcspn(volume, ":"), volume);
-	const char *slash = strrchr(volume, '/');
-	const bool is =
-		ctl_is(json_object_get(storages, storage), "path", ".") && slash && manifest_file(m, slash + 1);
+#define PROXMOX_STORAGE_FIELDS(X) X(TEXT, name, MAP_KEY) X(TEXT, path, OPTIONAL)
+SCHEMA(proxmox_storage, PROXMOX_STORAGE_FIELDS);
 
-	mem_free(storage);
-	return is;
+#define PROXMOX_GUEST_FIELDS(X) X(TEXT, config) X(MAP(proxmox_storage), storages, OPTIONAL)
+SCHEMA(proxmox_guest, PROXMOX_GUEST_FIELDS);
+
+/* "STORAGE:VMID/NAME", with the template's in between for a linked clone. */
+static bool is_here(const struct manifest *m, const struct proxmox_storage_list *storages, const char *volume)
+{
+	const char *name = arena_printf(ctl_arena(), "%.*s", (int)strcspn(volume, ":"), volume);
+	const struct proxmox_storage *storage = MAP_FIND(storages, name);
+	const char *slash = strrchr(volume, '/');
+
+	return storage && strcmp(storage->path, ".") == 0 && slash && manifest_file(m, slash + 1);
 }
 
-static void look_at_disk(struct manifest *m, const json_t *storages, const char *line, const char *value)
+static void look_at_disk(struct manifest *m, const struct proxmox_storage_list *storages, const char *line,
+                         const char *value)
 {
 	const char *named = strstr(value, "file=") ? strstr(value, "file=") : strstr(value, "volume=");
 	const char *begin = named ? strchr(named, '=') + 1 : value;
 	char *volume = mem_printf("%.*s", (int)strcspn(begin, ","), begin);
 
 	if (!strstr(value, "media=cdrom") && !is_here(m, storages, volume))
-		lack(m->lacks, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
+		lack(&m->lacks, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
 	mem_free(volume);
 }
 
 /* Snapshots and pending changes follow in sections of their own. */
 static void look_at_config(struct manifest *m, struct span text)
 {
-	json_t *copy = json_loadb((const char *)text.p, text.len, 0, NULL);
-	char *lines = mem_printf("%s", ctl_text(copy, "config")), *rest = NULL;
+	LOCAL_ARENA(a);
+	struct proxmox_guest copy;
+	char *lines =
+		arena_text(&a, FROM_JSON_TEXT(proxmox_guest, &a, text.p, text.len, &copy) ? copy.config : "");
+	char *rest = NULL;
 	regmatch_t match;
 	regex_t disk;
 
 	if (!*lines)
-		lack(m->lacks, "a configuration that can be read: the saved one is damaged");
+		lack(&m->lacks, "a configuration that can be read: the saved one is damaged");
 	CHECK(regcomp(&disk, PROXMOX_DISK, REG_EXTENDED) == 0);
 	for (char *line = strtok_r(lines, "\n", &rest); line && *line != '[';
 	     line = strtok_r(NULL, "\n", &rest))
 		if (regexec(&disk, line, 1, &match, 0) == 0)
-			look_at_disk(m, json_object_get(copy, "storages"), line, line + match.rm_eo);
+			look_at_disk(m, &copy.storages, line, line + match.rm_eo);
 	regfree(&disk);
-	mem_free(lines);
-	json_decref(copy);
 }
 
 /* A configuration can name programs that root runs, so it counts only if nobody else can have written it. */
@@ -147,10 +153,10 @@ bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m
 	int rc = vmid[strspn(vmid, "0123456789")] ? -ENOTDIR : read_config(guest, vmid, &text);
 
 	if (rc == -ENOENT || rc == -EACCES)
-		lack(m->lacks, "its configuration of Proxmox VE, %s",
+		lack(&m->lacks, "its configuration of Proxmox VE, %s",
 		     rc == -ENOENT ? "which no node has saved" : "which only root can read");
 	if (rc == -EPERM)
-		lack(m->lacks,
+		lack(&m->lacks,
 		     "its configuration of Proxmox VE, since the storage's directory \"guests\" is not "
 		     "root's with mode 0700");
 	if (rc == -ENOENT || rc == -EACCES || rc == -EPERM || rc == -ENOTDIR)
@@ -158,9 +164,11 @@ bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m
 	if (rc == 0)
 		rc = plain_write(run_dir, CONFIG_FILE, text);
 	if (rc == 0) {
-		m->has_config = true;
-		m->config.bytes = text.len;
-		tls_digest(text, m->config.digest);
+		uint8_t *digest = arena_alloc(ctl_arena(), TLS_DIGEST_BYTES);
+
+		tls_digest(text, digest);
+		FIELD_SET(m, config,
+		          ((struct stored){.bytes = text.len, .sha256 = {digest, TLS_DIGEST_BYTES}}));
 		look_at_config(m, text);
 	}
 	span_free(&text);

@@ -4,100 +4,119 @@
 
 /* --- list --- */
 
-static json_t *run_json(const struct history *h, const struct run *r, bool is_gone)
+#define LISTED_FILE_FIELDS(X) X(PATH, name) X(NUMBER, size) X(NUMBER, data_bytes) X(FLAG, whole)
+SCHEMA(listed_file, LISTED_FILE_FIELDS);
+
+#define LISTED_MANIFEST_FIELDS(X) \
+	X(PATH, source) \
+	X(TEXTS, lacks) \
+	X(TEXT, chain) \
+	X(NUMBER, time_ms) \
+	X(NUMBER, bytes) \
+	X(FLAG, proxmox)
+SCHEMA(listed_manifest, LISTED_MANIFEST_FIELDS);
+
+#define LISTED_RUN_FIELDS(X) \
+	X(PATH, guest) \
+	X(TEXT, run) \
+	X(FLAG, gone) \
+	X(PATH, fault, NULLABLE, DOC("a sentence")) \
+	X(LIST(listed_file), files) \
+	X(INLINE(listed_manifest), manifest, OPTIONAL, DOC("if its manifest is sound"))
+SCHEMA(listed_run, LISTED_RUN_FIELDS);
+
+#define LISTED_RUNS_FIELDS(X) X(LIST(listed_run), runs, BARE)
+SCHEMA(listed_runs, LISTED_RUNS_FIELDS);
+
+static void add_manifest(struct listed_run *row, const struct manifest *m)
 {
-	json_t *files = json_array();
-	json_t *o = json_pack("{s:o, s:s, s:b, s:o}", "guest", admin_path(h->guest), "run", r->name, "gone",
-	                      is_gone, "fault", r->fault ? admin_path(r->fault) : json_null());
-	uint64_t bytes = r->m.config.bytes;
-
-	for (unsigned i = 0; r->is_known && i < r->m.n; i++) {
-		const struct saved *s = &r->m.file[i];
-
-		bytes += s->export.bytes;
-		json_array_append_new(files, json_pack("{s:o, s:I, s:I, s:b}", "name", admin_path(s->name),
-		                                       "size", (json_int_t)s->size, "data_bytes",
-		                                       (json_int_t)s->data_bytes, "whole", !s->changes));
+	row->has.manifest = true;
+	row->manifest = (struct listed_manifest){.source = path_as_utf8(m->source),
+	                                         .chain = arena_text(ctl_arena(), m->chain),
+	                                         .time_ms = m->time_ms,
+	                                         .bytes = m->config.bytes,
+	                                         .proxmox = m->has.config};
+	FOR_EACH_IN(lack, &m->lacks)
+		paths_append(&row->manifest.lacks, lack);
+	FOR_EACH_IN(s, &m->files) {
+		row->manifest.bytes += s->export.bytes;
+		LIST_NEW(ctl_arena(), &row->files, .name = path_as_utf8(s->name), .size = s->size,
+		         .data_bytes = s->data_bytes, .whole = !s->changes);
 	}
-	json_object_set_new(o, "files", files);
-	if (!r->is_known)
-		return o;
-	json_object_set(o, "source", r->m.source);
-	json_object_set(o, "lacks", r->m.lacks);
-	admin_put_text(o, "chain", r->m.chain);
-	admin_put(o, "time_ms", r->m.time_ms);
-	admin_put(o, "bytes", bytes);
-	admin_put_bool(o, "proxmox", r->m.has_config);
-	return o;
 }
 
 static void list_guest(void *ctx, const struct history *h)
 {
-	const bool is_gone = json_is_true(json_object_get(target_entry(h->target, h->guest), "gone"));
+	const struct index_entry *entry = target_entry(h->target, h->guest);
 	const struct run *last = history_last_known(h);
+	struct listed_runs *all = ctx;
 
-	for (unsigned i = 0; i < h->n; i++)
-		json_array_append_new(ctx, run_json(h, h->at[i],
-		                                    is_gone || (h->at[i]->is_known &&
-		                                                strcmp(h->at[i]->name, last->m.since) < 0)));
+	for (unsigned i = 0; i < h->n; i++) {
+		const struct run *r = h->at[i];
+		struct listed_run *row =
+			LIST_NEW(ctl_arena(), &all->runs, .guest = path_as_utf8(h->guest),
+		                 .run = arena_text(ctl_arena(), r->name), .fault = path_as_utf8(r->fault));
+
+		row->gone = (entry && entry->gone) || (r->is_known && strcmp(r->name, last->m.since) < 0);
+		if (r->is_known)
+			add_manifest(row, &r->m);
+	}
 }
 
-static const char *cell_shown(const json_t *row, const char *key)
+static const char *cell_time(const void *row)
 {
-	return shown(ctl_text(row, key), NULL);
+	const struct listed_run *r = row;
+
+	return r->has.manifest ? date_text(DATE_ZONE, r->manifest.time_ms) : "?";
 }
 
-static const char *cell_time(const json_t *row, const char *key)
+static const char *cell_state(const void *row)
 {
-	return json_object_get(row, key) ? date_text(DATE_ZONE, ctl_number(row, key)) : "?";
-}
+	const struct listed_run *r = row;
 
-static const char *cell_state(const json_t *row, const char *key UNUSED)
-{
-	if (*ctl_text(row, "fault"))
+	if (r->fault)
 		return "damaged";
-	return cell_printf("%s%s%s", ctl_is(row, "chain", ctl_text(row, "run")) ? "whole" : "changes",
-	                   json_array_size(json_object_get(row, "lacks")) > 0 ? ", incomplete" : "",
-	                   json_is_true(json_object_get(row, "gone")) ? ", of a deleted guest" : "");
+	return cell_printf("%s%s%s", strcmp(r->manifest.chain, r->run) == 0 ? "whole" : "changes",
+	                   r->manifest.lacks.n > 0 ? ", incomplete" : "",
+	                   r->gone ? ", of a deleted guest" : "");
 }
 
-static const struct column columns[] = {
-	{"GUEST", -8, 2, cell_shown, "guest"},  {"RUN", -18, 2, ctl_text, "run"},
-	{"TIME", -24, 1, cell_time, "time_ms"}, {"STORED", 10, 2, cell_size, "bytes"},
-	{"CONTENT", 0, 0, cell_state, ""},      {0},
+static const struct table_column columns[] = {
+	{"GUEST", -8, 2, CELL_BY(cell_file_name, listed_run, guest), .grows = true},
+	{"RUN", -18, 2, CELL(listed_run, run)},
+	{"TIME", -24, 1, .cell = cell_time},
+	{"STORED", 10, 2, CELL_SIZE(listed_run, manifest.bytes)},
+	{"CONTENT", 0, 0, .cell = cell_state},
+	{0},
 };
 
 /* What is lacking is told only of each guest's last run. */
-static void print_notes(const json_t *rows)
+static void print_notes(const struct listed_run_list *runs)
 {
-	const json_t *row, *lack;
-	size_t i, k;
+	for (size_t i = 0; i < runs->n; i++) {
+		const struct listed_run *r = runs->at[i], *next = runs->at[i + 1];
 
-	json_array_foreach(rows, i, row) {
-		if (*ctl_text(row, "fault"))
-			printf("damaged: %s\n", cell_shown(row, "fault"));
-		if (ctl_is(json_array_get(rows, i + 1), "guest", ctl_text(row, "guest")))
+		if (r->fault)
+			printf("damaged: %s\n", shown(r->fault, NULL));
+		if (next && strcmp(next->guest, r->guest) == 0)
 			continue;
-		json_array_foreach(json_object_get(row, "lacks"), k, lack)
-			printf("incomplete: %s lacks %s\n", cell_shown(row, "guest"),
-			       shown(json_string_value(lack), NULL));
+		FOR_EACH_IN(lack, &r->manifest.lacks)
+			printf("incomplete: %s lacks %s\n", shown(r->guest, NULL), shown(lack, NULL));
 	}
 }
 
 static enum ctl_exit run_list(struct ctl *c, const char *given)
 {
-	json_t *rows = json_array();
+	struct listed_runs all = {0};
 	struct target t;
 	const bool opened = target_attach(given, TARGET_GLANCE, &t);
-	enum ctl_exit code = opened && target_each(&t, c->arguments[1], list_guest, rows) ? CTL_OK : CTL_FAILED;
-	const json_t *row;
-	size_t i;
+	enum ctl_exit code = opened && target_each(&t, c->arguments[1], list_guest, &all) ? CTL_OK : CTL_FAILED;
 
-	if (code == CTL_OK || json_array_size(rows) > 0) {
+	if (code == CTL_OK || all.runs.n > 0) {
 		if (!c->json) {
-			table_print_widened(columns, rows, "guest");
-			print_notes(rows);
-		} else if (ctl_print_json(rows) != CTL_OK) {
+			table_print_list(columns, &all.runs);
+			print_notes(&all.runs);
+		} else if (PRINT_JSON(listed_runs, &all) != CTL_OK) {
 			code = CTL_FAILED;
 		}
 	}
@@ -105,19 +124,23 @@ static enum ctl_exit run_list(struct ctl *c, const char *given)
 		ctl_warn("warning: %s", t.fault);
 		code = worse(code, CTL_DEGRADED);
 	}
-	json_array_foreach(rows, i, row)
-		code = *ctl_text(row, "fault") ? worse(code, CTL_DEGRADED) : code;
-	json_decref(rows);
+	FOR_EACH_IN(row, &all.runs)
+		code = row->fault ? worse(code, CTL_DEGRADED) : code;
 	target_detach(&t);
 	return code;
 }
 
 /* --- verify --- */
 
-struct verdict {
-	json_t *faults, *lost;
-	uint64_t runs, bytes;
-};
+#define DAMAGED_RUN_FIELDS(X) X(PATH, guest) X(TEXT, run)
+SCHEMA(damaged_run, DAMAGED_RUN_FIELDS);
+
+#define VERDICT_FIELDS(X) \
+	X(NUMBER, runs) \
+	X(NUMBER, bytes) \
+	X(TEXTS, faults, DOC("sentences")) \
+	X(LIST(damaged_run), damaged, DOC("the runs that cannot be restored whole"))
+SCHEMA(verdict, VERDICT_FIELDS);
 
 /* Takes over `fault`, which may be NULL. */
 static bool is_sound(struct verdict *v, char *fault)
@@ -125,7 +148,7 @@ static bool is_sound(struct verdict *v, char *fault)
 	if (!fault)
 		return true;
 	fail("%s", fault);
-	json_array_append_new(v->faults, admin_path(fault));
+	paths_append(&v->faults, fault);
 	mem_free(fault);
 	return false;
 }
@@ -140,16 +163,17 @@ static uint64_t verify_files(struct verdict *v, const struct history *h, const s
 		is_sound(v, run_fault(h, r, NULL, "builds on a run that is missing"));
 	if (r->is_distrusted && !r->parent && !is_sound(v, run_distrust(h, r)))
 		lost = UINT64_MAX;
-	for (unsigned i = 0; i < r->m.n; i++) {
-		const struct saved *s = &r->m.file[i],
-				   *base = parent ? manifest_file(&parent->m, s->name) : NULL;
+	for (unsigned i = 0; i < r->m.files.n; i++) {
+		const struct saved *s = r->m.files.at[i];
+		bool has_base = false;
 
+		for (unsigned k = 0; parent && k < parent->m.files.n; k++)
+			has_base |= strcmp(parent->m.files.at[k]->name, s->name) == 0 && !(before >> k & 1);
 		v->bytes += s->export.bytes;
-		if (!is_sound(v, layer_check(h, r, s)) ||
-		    (s->changes && (!base || before >> (base - parent->m.file) & 1)))
+		if (!is_sound(v, layer_check(h, r, s)) || (s->changes && !has_base))
 			lost |= (uint64_t)1 << i;
 	}
-	if (r->m.has_config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config, NULL)))
+	if (r->m.has.config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config, NULL)))
 		lost |= (uint64_t)1 << SNAPSHOT_FILES_MAX;
 	return lost;
 }
@@ -170,45 +194,38 @@ static void verify_guest(void *ctx, const struct history *h)
 		lost[i] =
 			r->is_known ? verify_files(v, h, r, before) : !is_sound(v, mem_printf("%s", r->fault));
 		if (lost[i])
-			json_array_append_new(v->lost, json_pack("{s:o, s:s}", "guest", admin_path(h->guest),
-			                                         "run", r->name));
+			LIST_NEW(ctl_arena(), &v->damaged, .guest = path_as_utf8(h->guest),
+			         .run = arena_text(ctl_arena(), r->name));
 	}
 	mem_free(lost);
 }
 
 static void print_verdict(const struct verdict *v, bool good)
 {
-	const json_t *one;
-	size_t i;
-
-	json_array_foreach(v->lost, i, one)
-		printf("%s: %s cannot be restored whole\n", cell_shown(one, "guest"), ctl_text(one, "run"));
+	FOR_EACH_IN(one, &v->damaged)
+		printf("%s: %s cannot be restored whole\n", shown(one->guest, NULL), one->run);
 	if (good)
 		printf("%" PRIu64 " run%s with %s %s as written\n", v->runs, v->runs == 1 ? "" : "s",
 		       ctl_size_text(v->bytes), v->runs == 1 ? "is" : "are");
-	else if (json_array_size(v->lost) > 0)
+	else if (v->damaged.n > 0)
 		puts("put the files back, or begin a new chain: distcloud backup run --full-every 0s");
 }
 
 static enum ctl_exit run_verify(struct ctl *c, const char *given)
 {
-	struct verdict v = {json_array(), json_array(), 0, 0};
+	struct verdict v = {0};
 	struct target t;
 	bool good = target_attach(given, TARGET_READ, &t);
-	json_t *o;
 
 	if (good && t.fault)
 		is_sound(&v, mem_printf("%s; the next run writes it anew", t.fault));
 	if (good && !target_each(&t, c->arguments[1], verify_guest, &v))
-		json_array_append_new(v.faults, admin_path(last_failure()));
-	o = json_pack("{s:I, s:I, s:o, s:o}", "runs", (json_int_t)v.runs, "bytes", (json_int_t)v.bytes,
-	              "faults", v.faults, "damaged", v.lost);
+		paths_append(&v.faults, last_failure());
 	if (good && c->json)
-		good = ctl_print_json(o) == CTL_OK;
+		good = PRINT_JSON(verdict, &v) == CTL_OK;
 	else if (good)
-		print_verdict(&v, json_array_size(v.faults) == 0);
-	good = good && json_array_size(v.faults) == 0;
-	json_decref(o);
+		print_verdict(&v, v.faults.n == 0);
+	good = good && v.faults.n == 0;
 	target_detach(&t);
 	return good ? CTL_OK : CTL_FAILED;
 }
@@ -223,6 +240,7 @@ const struct command command_backup_list = {
 	.arguments_min = 1,
 	.arguments_max = 2,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(listed_runs),
 	.run = run_list,
 };
 
@@ -236,5 +254,6 @@ const struct command command_backup_verify = {
 	.arguments_min = 1,
 	.arguments_max = 2,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(verdict),
 	.run = run_verify,
 };

@@ -39,12 +39,12 @@ bool is_plain_name(const char *text)
 	       strcmp(text, "..") != 0;
 }
 
-bool is_text_of(const json_t *string, const char *path)
+bool is_text_of(const char *text, const char *path)
 {
-	json_t *text = admin_path(path);
-	const bool is = json_equal(string, text);
+	json_t *written = admin_path(path);
+	const bool is = strcmp(json_string_value(written), text) == 0;
 
-	json_decref(text);
+	json_decref(written);
 	return is;
 }
 
@@ -61,12 +61,12 @@ static void seal_head(struct span content, char out[SEAL_HEAD_BYTES + 1])
 	snprintf(out, SEAL_HEAD_BYTES + 1, SEAL_BEGIN "%s" SEAL_MIDDLE, hex);
 }
 
-char *seal(const json_t *content)
+char *seal(json_t *content)
 {
 	json_t *whole = json_pack("{s:i}", "format", FORMAT);
 	char head[SEAL_HEAD_BYTES + 1], *body, *text;
 
-	json_object_update(whole, (json_t *)content);
+	json_object_update_new(whole, content);
 	body = json_dumps(whole, JSON_INDENT(1));
 	CHECK(body);
 	seal_head(span_of(body), head);
@@ -76,7 +76,7 @@ char *seal(const json_t *content)
 	return text;
 }
 
-const char *unseal(struct span text, json_t **content)
+const char *unseal(struct arena *a, struct span text, json_t **content)
 {
 	const uint32_t around = SEAL_HEAD_BYTES + sizeof(SEAL_END) - 1;
 	char head[SEAL_HEAD_BYTES + 1];
@@ -90,188 +90,80 @@ const char *unseal(struct span text, json_t **content)
 	if (memcmp(text.p, head, SEAL_HEAD_BYTES) != 0 ||
 	    memcmp(body.p + body.len, SEAL_END, strlen(SEAL_END)) != 0)
 		return "is damaged: its checksum is wrong";
-	*content = json_loadb((const char *)body.p, body.len, JSON_REJECT_DUPLICATES, NULL);
-	if (ctl_number(*content, "format") == FORMAT)
+	*content = arena_take_json(a, json_loadb((const char *)body.p, body.len, JSON_REJECT_DUPLICATES, NULL));
+	if (json_integer_value(json_object_get(*content, "format")) == FORMAT)
 		return NULL;
-	json_decref(*content);
-	*content = NULL;
 	return "has a format that this release does not know";
 }
 
-/* --- writing --- */
-
-static json_t *with_stored(json_t *o, const struct stored *s)
-{
-	admin_put(o, "bytes", s->bytes);
-	admin_put_hex(o, "sha256", s->digest, sizeof(s->digest));
-	return o;
-}
-
-static void put_owner(json_t *o, const struct owner *owner)
-{
-	admin_put(o, "uid", owner->uid);
-	admin_put(o, "gid", owner->gid);
-	admin_put(o, "mode", owner->mode);
-}
-
-static json_t *saved_json(const struct saved *s)
-{
-	json_t *o = json_object();
-
-	admin_put_path(o, s->name);
-	admin_put(o, "size", s->size);
-	put_owner(o, &s->owner);
-	json_object_set_new(o, "mtime_s", json_integer(s->mtime_s));
-	admin_put(o, "ino", s->ino);
-	admin_put(o, "taken_ms", s->taken_ms);
-	admin_put(o, "origin", s->origin);
-	admin_put(o, "epoch", s->epoch);
-	admin_put_bool(o, "changes", s->changes);
-	admin_put(o, "data_bytes", s->data_bytes);
-	return with_stored(o, &s->export);
-}
+/* --- the manifest --- */
 
 char *manifest_print(const struct manifest *m)
 {
-	json_t *files = json_array();
-	json_t *o = json_pack("{s:O, s:O, s:s, s:s, s:s, s:s, s:s, s:O}", "guest", m->guest, "source",
-	                      m->source, "run", m->run, "parent", m->parent, "chain", m->chain, "since",
-	                      m->since, "mark", m->mark, "lacks", m->lacks);
-	char *text;
-
-	admin_put_text(o, "label", m->label);
-	admin_put(o, "time_ms", m->time_ms);
-	admin_put(o, "chain_ms", m->chain_ms);
-	put_owner(o, &m->owner);
-	for (unsigned i = 0; i < m->n; i++)
-		json_array_append_new(files, saved_json(&m->file[i]));
-	json_object_set_new(o, "files", files);
-	if (m->has_config)
-		json_object_set_new(o, "proxmox", with_stored(json_object(), &m->config));
-	text = seal(o);
-	json_decref(o);
-	return text;
+	return seal(TO_JSON(manifest, m));
 }
 
-/* --- reading --- */
-
-static bool take_number(const json_t *o, const char *key, uint64_t most, uint64_t *out)
+static bool stored_is_valid(const struct stored *s)
 {
-	const json_t *n = json_object_get(o, key);
-
-	*out = (uint64_t)json_integer_value(n);
-	return json_is_integer(n) && *out <= most;
+	return s->bytes <= INT64_MAX && s->sha256.len == TLS_DIGEST_BYTES;
 }
 
-static bool take_stored(const json_t *o, struct stored *out)
+static bool owner_is_valid(const struct owner *o)
 {
-	return take_number(o, "bytes", INT64_MAX, &out->bytes) &&
-	       admin_get_hex(o, "sha256", out->digest, sizeof(out->digest)).len == sizeof(out->digest);
+	return o->uid < UINT32_MAX && o->gid < UINT32_MAX && o->mode <= 07777;
 }
 
-static bool take_owner(const json_t *o, struct owner *out)
+static const char *saved_fault(const struct manifest *m, const struct saved *s)
 {
-	uint64_t uid, gid, mode;
-
-	if (!take_number(o, "uid", UINT32_MAX - 1, &uid) || !take_number(o, "gid", UINT32_MAX - 1, &gid) ||
-	    !take_number(o, "mode", 07777, &mode))
-		return false;
-	*out = (struct owner){(uint32_t)uid, (uint32_t)gid, (uint32_t)mode};
-	return true;
-}
-
-static const char *take_saved(const json_t *o, struct manifest *m)
-{
-	struct saved *s = &m->file[m->n];
-	char bytes[NAME_MAX + 1];
-	const char *name = admin_get_path(o, bytes, sizeof(bytes));
-
-	if (!is_plain_name(name))
+	if (!is_plain_name(s->name))
 		return "has a file whose name is none, or a path";
-	if (manifest_file(m, name))
+	if (manifest_file(m, s->name) != s)
 		return "has a file twice";
-	snprintf(s->name, sizeof(s->name), "%s", name);
-	s->mtime_s = json_integer_value(json_object_get(o, "mtime_s"));
-	s->changes = json_is_true(json_object_get(o, "changes"));
-	if (!take_number(o, "size", FILE_BYTES_MAX, &s->size) || !take_number(o, "ino", INT64_MAX, &s->ino) ||
-	    !take_number(o, "taken_ms", INT64_MAX, &s->taken_ms) ||
-	    !take_number(o, "origin", INT64_MAX, &s->origin) ||
-	    !take_number(o, "epoch", INT64_MAX, &s->epoch) ||
-	    !take_number(o, "data_bytes", FILE_BYTES_MAX, &s->data_bytes) || !take_owner(o, &s->owner) ||
-	    !take_stored(o, &s->export) || (s->changes && !m->parent[0]))
+	if (s->invalid || s->size > FILE_BYTES_MAX || s->data_bytes > FILE_BYTES_MAX || s->ino > INT64_MAX ||
+	    s->taken_ms > INT64_MAX || s->origin > INT64_MAX || s->epoch > INT64_MAX ||
+	    !owner_is_valid(&s->owner) || !stored_is_valid(&s->export) || (s->changes && !m->parent[0]))
 		return "has a file with a wrong or missing field";
-	m->n++;
 	return NULL;
 }
 
-static bool take_run(const json_t *o, const char *key, char out[RUN_NAME_BYTES])
-{
-	snprintf(out, RUN_NAME_BYTES, "%s", ctl_text(o, key));
-	return is_run_name(ctl_text(o, key));
-}
-
 /* A parent sorts before its child, so there is no ring. */
-static bool take_runs(const json_t *o, struct manifest *m)
+static bool runs_are_in_order(const struct manifest *m)
 {
-	if (!take_run(o, "run", m->run) || !take_run(o, "chain", m->chain) || !take_run(o, "since", m->since) ||
+	if (!is_run_name(m->run) || !is_run_name(m->chain) || !is_run_name(m->since) ||
 	    strcmp(m->since, m->chain) > 0)
 		return false;
-	if (!*ctl_text(o, "parent"))
+	if (!m->parent[0])
 		return strcmp(m->chain, m->run) == 0;
-	return take_run(o, "parent", m->parent) && strcmp(m->chain, m->parent) <= 0 &&
-	       strcmp(m->parent, m->run) < 0;
+	return is_run_name(m->parent) && strcmp(m->chain, m->parent) <= 0 && strcmp(m->parent, m->run) < 0;
 }
 
-static const char *take_manifest(const json_t *o, struct manifest *m)
+const char *manifest_parse(struct arena *a, struct span text, struct manifest *out)
 {
-	const json_t *files = json_object_get(o, "files"), *config = json_object_get(o, "proxmox"), *one;
-	const char *why = NULL;
-	size_t i;
+	json_t *content;
+	const char *why = unseal(a, text, &content);
 
-	m->guest = json_incref(json_object_get(o, "guest"));
-	m->source = json_incref(json_object_get(o, "source"));
-	m->lacks = json_incref(json_object_get(o, "lacks"));
-	m->has_config = config != NULL;
-	snprintf(m->mark, sizeof(m->mark), "%s", ctl_text(o, "mark"));
-	if (is_mark(ctl_text(o, "label")))
-		memcpy(m->label, ctl_text(o, "label"), sizeof(m->label));
-	if (!take_runs(o, m))
+	if (why)
+		return why;
+	(void)FROM_JSON(manifest, a, content, out);
+	if (!is_mark(out->label))
+		out->label = "";
+	if (!runs_are_in_order(out))
 		return "does not name an earlier run as its parent, or has another wrong name of a run";
-	if (!json_is_string(m->guest) || !json_is_string(m->source) || !json_is_array(m->lacks) ||
-	    !is_mark(ctl_text(o, "mark")) || !take_number(o, "time_ms", TIME_MS_MAX, &m->time_ms) ||
-	    !take_number(o, "chain_ms", TIME_MS_MAX, &m->chain_ms) || !take_owner(o, &m->owner) ||
-	    (config && !take_stored(config, &m->config)) || json_array_size(files) == 0 ||
-	    json_array_size(files) > SNAPSHOT_FILES_MAX)
+	/* The codec takes an optional key of a wrong type for absent, but such a run is not sound. */
+	out->has.config = json_object_get(content, "proxmox") != NULL;
+	if (out->invalid || !is_mark(out->mark) || out->time_ms > TIME_MS_MAX || out->chain_ms > TIME_MS_MAX ||
+	    !owner_is_valid(&out->owner) || (out->has.config && !stored_is_valid(&out->config)) ||
+	    out->files.n == 0 || out->files.n > SNAPSHOT_FILES_MAX)
 		return "has a wrong or missing field";
-	json_array_foreach(m->lacks, i, one)
-		why = json_is_string(one) ? why : "has a wrong or missing field";
-	json_array_foreach(files, i, one)
-		why = why ? why : take_saved(one, m);
+	FOR_EACH_IN(s, &out->files)
+		why = why ? why : saved_fault(out, s);
 	return why;
-}
-
-const char *manifest_parse(struct span text, struct manifest *out)
-{
-	json_t *o;
-	const char *why = unseal(text, &o);
-
-	memset(out, 0, sizeof(*out));
-	why = why ? why : take_manifest(o, out);
-	json_decref(o);
-	return why;
-}
-
-void manifest_free(struct manifest *m)
-{
-	json_decref(m->guest);
-	json_decref(m->source);
-	json_decref(m->lacks);
 }
 
 const struct saved *manifest_file(const struct manifest *m, const char *name)
 {
-	for (unsigned i = 0; i < m->n; i++)
-		if (strcmp(m->file[i].name, name) == 0)
-			return &m->file[i];
+	FOR_EACH_IN(s, &m->files)
+		if (strcmp(s->name, name) == 0)
+			return s;
 	return NULL;
 }

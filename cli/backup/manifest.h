@@ -10,42 +10,41 @@
 #define MARK_BYTES sizeof("1a2b3c4d")               /* of a machine and a target, in names of snapshots */
 #define MANIFEST_BYTES_MAX (1u << 20)
 
-struct stored { /* a file in the target */
-	uint64_t bytes;
-	uint8_t digest[TLS_DIGEST_BYTES];
-};
+/* clang-format off */
+#define STORED_FIELDS(X) X(NUMBER, bytes) X(HEX, sha256) /* a file in the target */
+SCHEMA(stored, STORED_FIELDS);
 
-struct owner {
-	uint32_t uid, gid, mode;
-};
+#define OWNER_FIELDS(X) X(ID, uid) X(ID, gid) X(ID, mode)
+SCHEMA(owner, OWNER_FIELDS);
 
 /* A file of the guest. Its export has the same name, with EXPORT_ENDING. */
-struct saved {
-	char name[NAME_MAX + 1];
-	uint64_t size, ino, taken_ms, origin, epoch; /* of its snapshot */
-	int64_t mtime_s;
-	struct owner owner;
-	bool changes; /* it builds on the export of this name in the parent run; else it is whole */
-	uint64_t data_bytes;
-	struct stored export;
-};
+#define SAVED_FIELDS(X) \
+	X(EXACT_PATH, name, JSON_KEY("path"), DEFAULTED) \
+	X(NUMBER, size) \
+	X(INLINE(owner), owner) \
+	X(SIGNED, mtime_s, DEFAULTED) \
+	X(NUMBER, ino) X(NUMBER, taken_ms) X(NUMBER, origin) X(NUMBER, epoch) /* of its snapshot */ \
+	X(FLAG, changes, DEFAULTED) /* it builds on this name's export in the parent run; else it is whole */ \
+	X(NUMBER, data_bytes) \
+	X(INLINE(stored), export)
+SCHEMA(saved, SAVED_FIELDS);
 
-struct manifest {
-	json_t *guest, *source; /* strings, as admin_path() makes them; the source is a path in the datastore */
-	char run[RUN_NAME_BYTES];
-	char parent[RUN_NAME_BYTES]; /* "": it begins a chain */
-	char chain[RUN_NAME_BYTES]; /* the first run of its chain */
-	char since[RUN_NAME_BYTES]; /* the first run of this guest; an earlier one may have had the name */
-	char mark[MARK_BYTES];
-	char label[MARK_BYTES]; /* of its directory, since other clusters have the same inode numbers; or "" */
-	uint64_t time_ms, chain_ms;
-	struct owner owner; /* of the directory */
-	unsigned n;
-	struct saved file[SNAPSHOT_FILES_MAX];
-	bool has_config; /* of Proxmox VE */
-	struct stored config;
-	json_t *lacks; /* sentences: what belongs to the guest, and is not in the backup */
-};
+#define MANIFEST_FIELDS(X) \
+	X(PATH, guest) \
+	X(PATH, source) /* a path in the datastore */ \
+	X(TEXT, run) \
+	X(TEXT, parent, DEFAULTED) /* "": it begins a chain */ \
+	X(TEXT, chain) /* the first run of its chain */ \
+	X(TEXT, since) /* the first run of this guest; an earlier one may have had the name */ \
+	X(TEXT, mark) \
+	X(TEXTS, lacks) /* sentences: what belongs to the guest, and is not in the backup */ \
+	X(TEXT, label, DEFAULTED) /* of its directory, since other clusters have the same inodes; or "" */ \
+	X(NUMBER, time_ms) X(NUMBER, chain_ms) \
+	X(INLINE(owner), owner) /* of the directory */ \
+	X(LIST(saved), files, ISOLATED) \
+	X(OBJECT(stored), config, JSON_KEY("proxmox"), OPTIONAL)
+SCHEMA(manifest, MANIFEST_FIELDS);
+/* clang-format on */
 
 static inline struct span span_of(const char *text)
 {
@@ -56,14 +55,13 @@ bool is_run_name(const char *text);
 bool is_run_with(const char *text, const char *ending);
 bool is_mark(const char *text);
 bool is_plain_name(const char *text);
-bool is_text_of(const json_t *string, const char *path); /* admin_path() makes that of it */
+bool is_text_of(const char *text, const char *path); /* path_as_utf8() makes that of it */
 
-/* JSON within JSON, behind its SHA-256: any changed byte shows. mem_free() the text. */
-char *seal(const json_t *content);
+/* JSON within JSON, behind its SHA-256: any changed byte shows. Takes over `content`; mem_free() the text. */
+char *seal(json_t *content);
 /* These two return NULL, or what completes "it ". Only the keys of `format` 1 are understood. */
-const char *unseal(struct span text, json_t **content);
-const char *manifest_parse(struct span text, struct manifest *out); /* manifest_free() it in any case */
+const char *unseal(struct arena *a, struct span text, json_t **content);
+const char *manifest_parse(struct arena *a, struct span text, struct manifest *out);
 
 char *manifest_print(const struct manifest *m); /* mem_free() it */
-void manifest_free(struct manifest *m);
 const struct saved *manifest_file(const struct manifest *m, const char *name); /* NULL: it has none */

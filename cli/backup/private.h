@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cli/backup/manifest.h"
+#include "common/admin/status/snapshots.h"
 
 #define OWN_PREFIX "distcloud-backups."
 #define INDEX_FILE OWN_PREFIX "json"
@@ -39,10 +40,19 @@ void span_free(struct span *s);
 
 /* --- target.c --- */
 
+#define INDEX_RUN_FIELDS(X) X(TEXT, name, BARE)
+SCHEMA(index_run, INDEX_RUN_FIELDS);
+
+#define INDEX_ENTRY_FIELDS(X) \
+	X(EXACT_PATH, path, DEFAULTED) \
+	X(FLAG, gone, DEFAULTED) /* from the datastore */ \
+	X(LIST(index_run), runs, DEFAULTED)
+SCHEMA(index_entry, INDEX_ENTRY_FIELDS);
+
 struct target {
 	char *path; /* absolute, and without links */
 	int fd, lock;
-	json_t *index; /* of its guests: "path", "runs", and whether it is "gone" from the datastore */
+	struct index_entry_list *index; /* of its guests */
 	char *fault;   /* of the index, which is empty then */
 	bool is_new;   /* it has neither an index nor a run */
 };
@@ -54,10 +64,10 @@ bool target_attach(const char *given, enum target_use use,
 bool target_lock(struct target *t); /* before TARGET_WRITE writes anything */
 void target_detach(struct target *t);
 bool target_save(struct target *t);                               /* its index */
-json_t *target_entry(const struct target *t, const char *guest); /* in the index; NULL: none */
-/* Of all guests with a run or an entry, sorted. NULL is behind the last. */
-char **target_guests(const struct target *t);
-void guests_free(char **guests);
+const struct index_entry *target_entry(const struct target *t,
+                                       const char *guest); /* in the index; NULL: none */
+/* Of all guests with a run or an entry, sorted. */
+struct text_list target_guests(const struct target *t);
 /* For the commands that read: calls each() for one guest, or for all if that is NULL. */
 struct history;
 bool target_each(const struct target *t, const char *guest, void (*each)(void *ctx, const struct history *h),
@@ -73,6 +83,7 @@ struct run {
 	bool is_distrusted, is_unproven;
 	bool expires; /* by expire_plan() */
 	struct manifest m;
+	struct arena arena; /* has a manifest that was read */
 	const struct run *parent;
 	char *fault; /* by manifests and the sizes of files, also those of its parents */
 };
@@ -118,6 +129,19 @@ MUST_CHECK int layers_walk(struct layers *l, struct content *also,
 
 /* --- settings.c --- */
 
+/* A nightly job, as this machine stores it. */
+#define BACKUP_JOB_FIELDS(X) \
+	X(TEXT, path) \
+	X(TEXT, source, DEFAULTED) \
+	X(FLAG, each, DEFAULTED) \
+	X(TEXT, target) \
+	X(NUMBER, keep) \
+	X(NUMBER, min_age_s, DEFAULTED) \
+	X(NUMBER, full_every_s, DEFAULTED) \
+	X(TEXT, machine, DEFAULTED) \
+	X(TEXT, mark)
+SCHEMA(backup_job, BACKUP_JOB_FIELDS);
+
 struct settings {
 	const char *dir, *to;
 	bool each;
@@ -130,7 +154,7 @@ extern const struct command_option backup_to, backup_each, backup_keep, backup_m
 
 const char *backup_check(const struct ctl *c);
 /* What the options say, and otherwise what that job of this machine has, which may be NULL. */
-struct settings backup_settings(const struct ctl *c, const char *dir, const json_t *job);
+struct settings backup_settings(const struct ctl *c, const char *dir, const struct backup_job *job);
 /* DIR, on a mount; with `each` also the datastore's root. place_close() it in any case. */
 bool source_enter(const char *given, bool each, struct place *out);
 void mark_make(const char *first, const char *second, char *out, size_t size); /* a hash of both */
@@ -158,12 +182,43 @@ struct night {
 	uint64_t time_ms; /* when it began */
 };
 
-/* Each returns its row of the command's JSON. */
-json_t *guest_back_up(const struct night *n, const struct place *guest);
-json_t *guest_row(const char *name, const char *source, const char *state);
-PRINTF(2, 3) void row_warn(json_t *row, const char *fmt, ...); /* also prints it */
+/* clang-format off */
+#define GUEST_STATE_NAMES(X) \
+	X(GUEST_SAVED, "saved") X(GUEST_FAILED, "failed") X(GUEST_SKIPPED, "skipped") X(GUEST_GONE, "gone")
+SCHEMA_ENUM(guest_state, GUEST_UNKNOWN, GUEST_STATE_NAMES);
 
-void lacks_of_directory(const struct place *guest, json_t *lacks);
+#define NEW_CHAIN_NAMES(X) \
+	X(CHAIN_FIRST, "first") X(CHAIN_INTERVAL, "interval") X(CHAIN_REPLACED, "replaced") \
+	X(CHAIN_OTHER_JOB, "other-job") X(CHAIN_DAMAGED, "damaged") X(CHAIN_NO_SNAPSHOT, "no-snapshot") \
+	X(CHAIN_CATALOG_RESTORED, "catalog-restored") X(CHAIN_LOSS_ACCEPTED, "loss-accepted")
+SCHEMA_ENUM(new_chain, CHAIN_CONTINUES, NEW_CHAIN_NAMES);
+/* clang-format on */
+
+#define SPARED_CHAIN_FIELDS(X) X(TEXT, chain) X(PATH, why)
+SCHEMA(spared_chain, SPARED_CHAIN_FIELDS);
+
+#define GUEST_RESULT_FIELDS(X) \
+	X(PATH, guest) \
+	X(PATH, source) \
+	X(ENUM(guest_state), state) \
+	X(TEXT, run, NULLABLE) \
+	X(ENUM(new_chain), new_chain, NULLABLE, DOC("the reason for one")) \
+	X(NUMBER, data_bytes) \
+	X(FLAG, compared) \
+	X(TEXTS, deleted, DOC("runs")) \
+	X(LIST(spared_chain), spared) \
+	X(TEXTS, former, DOC("the runs of a deleted guest")) \
+	X(TEXTS, lacks, DOC("sentences")) \
+	X(TEXTS, warnings, DOC("sentences")) \
+	X(PATH, why, NULLABLE, DOC("why it has failed"))
+SCHEMA(guest_result, GUEST_RESULT_FIELDS);
+
+/* Each returns its row of the command's result. */
+struct guest_result *guest_back_up(const struct night *n, const struct place *guest);
+struct guest_result *guest_row(const char *name, const char *source, enum guest_state state);
+PRINTF(2, 3) void row_warn(struct guest_result *row, const char *fmt, ...); /* also prints it */
+
+void lacks_of_directory(const struct place *guest, struct text_list *lacks);
 const char *lacks_kind(const struct dirent *e); /* "a directory", and so on */
 bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s); /* once it is exported */
 /* Copies the saved configuration, if it is a guest of Proxmox VE, and notes its disks elsewhere. */
@@ -172,18 +227,19 @@ bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m
 enum comparison { COMPARED_SAME, COMPARED_UNREAD, COMPARED_WRONG }; /* the worst is last */
 
 /* These three take a history that ends with this night's run. */
-bool expire_plan(const struct night *n, struct history *h, json_t *row); /* true: some run may go */
+bool expire_plan(const struct night *n, struct history *h,
+                 struct guest_result *row); /* true: some run may go */
 /* How the last run compares with its snapshot, whose files are `fd`, or an errno. Says why unless it is 0. */
-MUST_CHECK int expire_compare(const struct history *h, const int *fd, json_t *row);
-bool expire_delete(const struct night *n, struct history *h, json_t *row);
+MUST_CHECK int expire_compare(const struct history *h, const int *fd, struct guest_result *row);
+bool expire_delete(const struct night *n, struct history *h, struct guest_result *row);
 
 /* --- jobs.c: this machine's nightly jobs, and their records in the cluster --- */
 
-/* An array of objects, which is empty for a user who may not read them. NULL, with a message: damaged. */
-json_t *jobs_load(const struct ctl *c);
-bool jobs_save(const struct ctl *c, const json_t *jobs);
-json_t *jobs_find(const json_t *jobs, const char *dir, size_t *index); /* NULL: it has none */
+/* A user who may not read them gets none. False: the file is damaged. */
+bool jobs_load(const struct ctl *c, struct backup_job_list *out);
+bool jobs_save(const struct ctl *c, const struct backup_job_list *jobs);
+struct backup_job *jobs_find(const struct backup_job_list *jobs, const char *dir, size_t *index); /* or NULL */
 /* `why` must not name the target. */
-bool record_put(const json_t *job, const char *state, unsigned guests, const char *why);
-/* -ENODATA: there was none. */
-MUST_CHECK int record_remove(const char *dir, const char *machine, json_t **was);
+bool record_put(const struct backup_job *job, enum backup_job_state state, unsigned guests, const char *why);
+/* -ENODATA: there was none. *was gets what can be read of it. */
+MUST_CHECK int record_remove(const char *dir, const char *machine, struct backup_job_record *was);

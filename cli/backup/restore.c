@@ -219,10 +219,10 @@ static bool restore_files(struct restore *r)
 	int rc;
 
 	work_if_interrupted("repeat the command, which deletes %s, or delete that", shown(r->path, STAGE));
-	for (unsigned i = 0; good && i < m->n; i++)
-		good = restore_file(r, &m->file[i]);
-	for (unsigned i = 0; good && i < m->n; i++)
-		good = give_name(r, m->file[i].name);
+	for (unsigned i = 0; good && i < m->files.n; i++)
+		good = restore_file(r, m->files.at[i]);
+	for (unsigned i = 0; good && i < m->files.n; i++)
+		good = give_name(r, m->files.at[i]->name);
 	good = good && (!r->config || give_name(r, r->config));
 	work_is_over();
 	rc = dir_remove(r->dir, STAGE);
@@ -234,32 +234,39 @@ static bool restore_files(struct restore *r)
 
 /* --- the command --- */
 
+#define RESTORED_GUEST_FIELDS(X) \
+	X(PATH, guest) \
+	X(TEXT, run) \
+	X(NUMBER, time_ms) \
+	X(PATH, path) \
+	X(TEXTS, files) \
+	X(PATH, proxmox, NULLABLE, DOC("the name of the saved configuration")) \
+	X(TEXTS, lacks)
+SCHEMA(restored_guest, RESTORED_GUEST_FIELDS);
+
 static bool report(const struct restore *r)
 {
 	const struct manifest *m = &r->run->m;
-	json_t *files = json_array(), *o, *lack;
-	bool good = true;
-	size_t i;
+	struct restored_guest result = {.guest = m->guest,
+	                                .run = m->run,
+	                                .time_ms = m->time_ms,
+	                                .path = r->path,
+	                                .proxmox = r->config,
+	                                .lacks = m->lacks};
 
-	for (i = 0; i < m->n; i++)
-		json_array_append_new(files, admin_path(m->file[i].name));
-	o = json_pack("{s:O, s:s, s:I, s:o, s:o, s:o, s:O}", "guest", m->guest, "run", m->run, "time_ms",
-	              (json_int_t)m->time_ms, "path", admin_path(r->path), "files", files, "proxmox",
-	              r->config ? admin_path(r->config) : json_null(), "lacks", m->lacks);
-	json_array_foreach(m->lacks, i, lack)
-		ctl_warn("notice: this backup is incomplete: it lacks %s",
-		         shown(json_string_value(lack), NULL));
+	FOR_EACH_IN(s, &m->files)
+		paths_append(&result.files, s->name);
+	FOR_EACH_IN(lack, &m->lacks)
+		ctl_warn("notice: this backup is incomplete: it lacks %s", shown(lack, NULL));
 	if (r->unowned)
 		ctl_warn("notice: the files are yours, since only root can give them their owners");
 	if (r->ctl->json)
-		good = ctl_print_json(o) == CTL_OK;
-	else
-		printf("%s has %u file%s of %s, as of %s\n", shown(r->path, NULL), m->n, m->n == 1 ? "" : "s",
-		       shown(r->history->guest, NULL), date_text(DATE_ZONE, m->time_ms));
-	if (!r->ctl->json && r->config)
+		return PRINT_JSON(restored_guest, &result) == CTL_OK;
+	printf("%s has %zu file%s of %s, as of %s\n", shown(r->path, NULL), m->files.n,
+	       m->files.n == 1 ? "" : "s", shown(r->history->guest, NULL), date_text(DATE_ZONE, m->time_ms));
+	if (r->config)
 		printf("its configuration of Proxmox VE is in %s\n", shown(r->path, r->config));
-	json_decref(o);
-	return good;
+	return true;
 }
 
 static void restore_guest(void *ctx, const struct history *h)
@@ -289,7 +296,7 @@ static void restore_guest(void *ctx, const struct history *h)
 		mem_free(fault);
 		return;
 	}
-	if (r->run->m.has_config)
+	if (r->run->m.has.config)
 		r->config = mem_printf("%.200s.json", h->guest);
 	for (unsigned n = 1; r->config && manifest_file(&r->run->m, r->config); n++) {
 		mem_free(r->config);
@@ -327,5 +334,6 @@ const struct command command_backup_restore = {
 	.arguments_max = 3,
 	.options = OPTIONS(&option_to),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(restored_guest),
 	.run = run,
 };

@@ -3,73 +3,58 @@
 
 #include "common/base/clock.h"
 
-/* States of a guest's row. */
-#define GUEST_GONE "gone"
-#define GUEST_SKIPPED "skipped"
+#define BACKUP_RESULT_FIELDS(X) \
+	X(LIST(guest_result), guests, BARE, DOC("nothing is printed if the job could not begin"))
+SCHEMA(backup_result, BACKUP_RESULT_FIELDS);
 
 struct job {
 	const struct ctl *ctl;
-	const json_t *scheduled; /* NULL: it is not one of this machine's */
+	const struct backup_job *scheduled; /* NULL: it is not one of this machine's */
 	struct settings settings;
 	struct place source;
 	struct target target;
 	struct night night;
-	json_t *rows;
+	struct guest_result_list rows;
 };
 
 /* --- words --- */
 
-static const char *chain_words(const json_t *row)
-{
-	static const char *const words[][2] = {
-		{"first", "its first backup"},
-		{"interval", "a new chain, as is due"},
-		{"replaced", "a new chain, since all its files have new names"},
-		{"other-job", "a new chain, since the last is another job's"},
-		{"damaged", "a new chain, since the last is damaged"},
-		{"no-snapshot", "a new chain, since the last run's snapshot is gone"},
-		{"catalog-restored", "a new chain, since the catalog was restored"},
-		{"loss-accepted", "a new chain, since a loss was accepted"},
-	};
+static const char *const chain_words[] = {
+	[CHAIN_CONTINUES] = "its changes",
+	[CHAIN_FIRST] = "its first backup",
+	[CHAIN_INTERVAL] = "a new chain, as is due",
+	[CHAIN_REPLACED] = "a new chain, since all its files have new names",
+	[CHAIN_OTHER_JOB] = "a new chain, since the last is another job's",
+	[CHAIN_DAMAGED] = "a new chain, since the last is damaged",
+	[CHAIN_NO_SNAPSHOT] = "a new chain, since the last run's snapshot is gone",
+	[CHAIN_CATALOG_RESTORED] = "a new chain, since the catalog was restored",
+	[CHAIN_LOSS_ACCEPTED] = "a new chain, since a loss was accepted",
+};
 
-	for (unsigned i = 0; i < ARRAY_LEN(words); i++)
-		if (ctl_is(row, "new_chain", words[i][0]))
-			return words[i][1];
-	return "its changes";
+static void print_runs(const struct guest_result *row, const struct text_list *runs, const char *words)
+{
+	if (runs->n > 0)
+		printf("%s: %s: %zu run%s, from %s to %s\n", shown(row->guest, NULL), words, runs->n,
+		       runs->n == 1 ? "" : "s", runs->at[0], runs->at[runs->n - 1]);
 }
 
-static void print_runs(const json_t *row, const char *key, const char *words)
+static void add_row(struct job *j, struct guest_result *row)
 {
-	const json_t *runs = json_object_get(row, key);
-	const size_t n = json_array_size(runs);
-
-	if (n > 0)
-		printf("%s: %s: %zu run%s, from %s to %s\n", shown(ctl_text(row, "guest"), NULL), words, n,
-		       n == 1 ? "" : "s", json_string_value(json_array_get(runs, 0)),
-		       json_string_value(json_array_get(runs, n - 1)));
-}
-
-/* Takes over the row. */
-static void add_row(struct job *j, json_t *row)
-{
-	const json_t *lack, *spared;
-	size_t i;
-
-	json_array_append_new(j->rows, row);
-	json_array_foreach(json_object_get(row, "lacks"), i, lack)
-		ctl_warn("notice: the backup of %s is incomplete: it lacks %s",
-		         shown(ctl_text(row, "guest"), NULL), shown(json_string_value(lack), NULL));
+	LIST_APPEND(ctl_arena(), &j->rows, row);
+	FOR_EACH_IN(lack, &row->lacks)
+		ctl_warn("notice: the backup of %s is incomplete: it lacks %s", shown(row->guest, NULL),
+		         shown(lack, NULL));
 	if (j->ctl->json)
 		return;
-	if (ctl_is(row, "state", "saved"))
-		printf("%s: %s has %s of data: %s\n", shown(ctl_text(row, "guest"), NULL), ctl_text(row, "run"),
-		       ctl_size_text(ctl_number(row, "data_bytes")), chain_words(row));
-	print_runs(row, "deleted", "deleted");
-	json_array_foreach(json_object_get(row, "spared"), i, spared)
-		printf("%s: the chain %s stays until you delete it: it %s\n",
-		       shown(ctl_text(row, "guest"), NULL), ctl_text(spared, "chain"), ctl_text(spared, "why"));
-	print_runs(row, "former",
-	           ctl_is(row, "state", GUEST_GONE)
+	if (row->state == GUEST_SAVED)
+		printf("%s: %s has %s of data: %s\n", shown(row->guest, NULL), row->run,
+		       ctl_size_text(row->data_bytes), chain_words[row->new_chain]);
+	print_runs(row, &row->deleted, "deleted");
+	FOR_EACH_IN(spared, &row->spared)
+		printf("%s: the chain %s stays until you delete it: it %s\n", shown(row->guest, NULL),
+		       spared->chain, spared->why);
+	print_runs(row, &row->former,
+	           row->state == GUEST_GONE
 	                   ? "it is gone, and its backups stay until you delete them"
 	                   : "the backups of an earlier guest of this name stay until you delete them");
 	fflush(stdout);
@@ -80,12 +65,8 @@ static void add_row(struct job *j, json_t *row)
 /* Of that guest, or of any if it is NULL. */
 static bool has_row(const struct job *j, const char *guest)
 {
-	const json_t *row;
-	size_t i;
-
-	json_array_foreach(j->rows, i, row)
-		if (!ctl_is(row, "state", GUEST_SKIPPED) &&
-		    (!guest || is_text_of(json_object_get(row, "guest"), guest)))
+	FOR_EACH_IN(row, &j->rows)
+		if (row->state != GUEST_SKIPPED && (!guest || is_text_of(row->guest, guest)))
 			return true;
 	return false;
 }
@@ -93,22 +74,21 @@ static bool has_row(const struct job *j, const char *guest)
 /* Whoever has deleted the whole directory of such a guest has meant it. */
 static void note_if_gone(struct job *j, const char *guest, const char *source)
 {
-	const bool was_gone = json_is_true(json_object_get(target_entry(&j->target, guest), "gone"));
+	const struct index_entry *entry = target_entry(&j->target, guest);
 	struct history h;
 	const struct run *last = history_load(&j->target, guest, &h) ? history_last_known(&h) : NULL;
 
 	if (last && is_text_of(last->m.source, source)) {
-		json_t *row = guest_row(guest, source, GUEST_GONE);
+		struct guest_result *row = guest_row(guest, source, GUEST_GONE);
 
 		for (unsigned i = 0; i < h.n; i++)
 			if (h.at[i]->is_absent)
 				row_warn(row, "%s", h.at[i]->fault);
 			else
-				json_array_append_new(json_object_get(row, "former"),
-				                      json_string(h.at[i]->name));
+				paths_append(&row->former, h.at[i]->name);
 		history_note(&h, true);
 		add_row(j, row);
-	} else if (was_gone && h.fd == -ENOENT) {
+	} else if (entry && entry->gone && h.fd == -ENOENT) {
 		history_note(&h, true);
 	}
 	history_unload(&h);
@@ -116,18 +96,17 @@ static void note_if_gone(struct job *j, const char *guest, const char *source)
 
 static bool note_gone(struct job *j)
 {
-	char **guests = target_guests(&j->target), *top = ctl_datastore_path(j->source.dir);
+	const struct text_list guests = target_guests(&j->target);
+	char *top = ctl_datastore_path(j->source.dir);
 
-	for (char **one = guests; *one; one++) {
-		char *source = mem_printf("%s/%s", strcmp(top, "/") == 0 ? "" : top, *one);
+	FOR_EACH_IN(one, &guests) {
+		char *source = mem_printf("%s/%s", strcmp(top, "/") == 0 ? "" : top, one);
 
-		if (!has_row(j, *one) &&
-		    (j->settings.each || strcmp(*one, strrchr(j->source.dir, '/') + 1) == 0))
-			note_if_gone(j, *one, j->settings.each ? source : top);
+		if (!has_row(j, one) && (j->settings.each || strcmp(one, strrchr(j->source.dir, '/') + 1) == 0))
+			note_if_gone(j, one, j->settings.each ? source : top);
 		mem_free(source);
 	}
 	mem_free(top);
-	guests_free(guests);
 	return target_save(&j->target);
 }
 
@@ -136,10 +115,10 @@ static bool note_gone(struct job *j)
 /* What killed runs have left. */
 static void sweep(const struct target *t)
 {
-	char **guests = target_guests(t);
+	const struct text_list guests = target_guests(t);
 
-	for (char **one = guests; *one; one++) {
-		const int dir = dir_open(t->fd, *one);
+	FOR_EACH_IN(one, &guests) {
+		const int dir = dir_open(t->fd, one);
 		struct names names = {0};
 		const int rc = dir < 0 ? dir : names_read(dir, &names);
 
@@ -147,25 +126,22 @@ static void sweep(const struct target *t)
 			const char *name = names.entry[i]->d_name;
 
 			if (is_run_with(name, PART_ENDING) && dir_remove(dir, name) == 0)
-				(void)unlinkat(t->fd, *one, AT_REMOVEDIR); /* unless it has others */
+				(void)unlinkat(t->fd, one, AT_REMOVEDIR); /* unless it has others */
 		}
 		names_free(&names);
 		shut(dir);
 	}
-	guests_free(guests);
 }
 
-/* For an entry of --each that is no guest, and may yet be or have somebody's disk. Takes over `lacks`. */
-static void add_skipped(struct job *j, const char *name, json_t *lacks)
+/* For an entry of --each that is no guest, and may yet be or have somebody's disk. */
+static void add_skipped(struct job *j, const char *name, struct text_list lacks)
 {
 	char *path = mem_printf("%s/%s", j->source.dir, name), *source = ctl_datastore_path(path);
-	json_t *row = guest_row(name, source, GUEST_SKIPPED);
+	struct guest_result *row = guest_row(name, source, GUEST_SKIPPED);
 
-	json_object_set_new(row, "lacks", lacks);
-	if (json_array_size(lacks) > 0)
+	row->lacks = lacks;
+	if (lacks.n > 0)
 		add_row(j, row);
-	else
-		json_decref(row);
 	mem_free(source);
 	mem_free(path);
 }
@@ -177,12 +153,14 @@ static void skip_loose_entries(struct job *j)
 
 	for (unsigned i = 0; rc == 0 && i < names.n; i++) {
 		const struct dirent *e = names.entry[i];
+		const char *kind =
+			e->d_type == DT_REG ? "a file outside the guests' directories" : lacks_kind(e);
+		struct text_list lacks = {0};
 
-		if (e->d_type != DT_DIR && e->d_name[0] != '.')
-			add_skipped(j, e->d_name,
-			            json_pack("[s+]", "everything, since it is ",
-			                      e->d_type == DT_REG ? "a file outside the guests' directories"
-			                                          : lacks_kind(e)));
+		if (e->d_type == DT_DIR || e->d_name[0] == '.')
+			continue;
+		LIST_APPEND(ctl_arena(), &lacks, arena_printf(ctl_arena(), "everything, since it is %s", kind));
+		add_skipped(j, e->d_name, lacks);
 	}
 	names_free(&names);
 }
@@ -196,9 +174,9 @@ static void back_up(struct job *j, const struct place *guest)
 	}
 	(void)guest_release(guest, j->night.mark, NULL);
 	if (j->settings.each) {
-		json_t *lacks = json_array();
+		struct text_list lacks = {0};
 
-		lacks_of_directory(guest, lacks);
+		lacks_of_directory(guest, &lacks);
 		add_skipped(j, strrchr(guest->dir, '/') + 1, lacks);
 	}
 }
@@ -206,10 +184,10 @@ static void back_up(struct job *j, const struct place *guest)
 static void add_unopened(struct job *j, const struct place *guest, int rc)
 {
 	char *source = ctl_datastore_path(guest->dir);
-	json_t *row = guest_row(strrchr(guest->dir, '/') + 1, source, "failed");
+	struct guest_result *row = guest_row(strrchr(guest->dir, '/') + 1, source, GUEST_FAILED);
 
 	fail("%s: %s", shown(guest->dir, NULL), rc == -EXDEV ? "it is another mount" : err_text(rc));
-	json_object_set_new(row, "why", admin_path(last_failure()));
+	FIELD_SET(row, why, path_as_utf8(last_failure()));
 	add_row(j, row);
 	mem_free(source);
 }
@@ -270,8 +248,8 @@ static bool run_guests(struct job *j, bool *mended)
 	    !target_attach(j->settings.to, TARGET_WRITE, &j->target))
 		return false;
 	j->night = (struct night){.settings = &j->settings, .target = &j->target};
-	mark_make(j->scheduled ? ctl_text(j->scheduled, "machine") : machine_name(), j->target.path,
-	          j->night.mark, sizeof(j->night.mark));
+	mark_make(j->scheduled ? j->scheduled->machine : machine_name(), j->target.path, j->night.mark,
+	          sizeof(j->night.mark));
 	if (!is_the_target(j) || !target_lock(&j->target) || (j->target.is_new && !target_save(&j->target)))
 		return false;
 	j->night.time_ms = (uint64_t)(clock_wall() / NSEC_MSEC);
@@ -314,53 +292,48 @@ static enum ctl_exit conclude(const struct job *j, enum ctl_exit code, const cha
 {
 	const char *failed = NULL, *warned = NULL, *incomplete = NULL;
 	unsigned saved = 0;
-	const json_t *row;
 	char *text;
-	size_t i;
 
-	json_array_foreach(j->rows, i, row) {
-		saved += ctl_is(row, "state", "saved");
-		failed = failed ? failed : json_string_value(json_object_get(row, "why"));
-		warned = warned ? warned
-		                : json_string_value(json_array_get(json_object_get(row, "warnings"), 0));
-		if (!incomplete && json_array_size(json_object_get(row, "lacks")) > 0)
-			incomplete = ctl_text(row, "guest");
+	FOR_EACH_IN(row, &j->rows) {
+		saved += row->state == GUEST_SAVED;
+		failed = failed ? failed : row->why;
+		if (!warned && row->warnings.n > 0)
+			warned = row->warnings.at[0];
+		if (!incomplete && row->lacks.n > 0)
+			incomplete = row->guest;
 	}
 	code = worse(code, failed ? CTL_FAILED : warned ? CTL_DEGRADED : CTL_OK);
 	if (!j->scheduled)
 		return code;
 	text = without_target(j, failed ? failed : why ? why : warned ? warned : incomplete ? incomplete : "");
 	if (!record_put(j->scheduled,
-	                code != CTL_OK ? "failed"
-	                : incomplete   ? "incomplete"
-	                               : "ok",
+	                code != CTL_OK ? BACKUP_JOB_FAILED
+	                : incomplete   ? BACKUP_JOB_INCOMPLETE
+	                               : BACKUP_JOB_OK,
 	                saved, text))
 		code = worse(code, CTL_DEGRADED);
 	mem_free(text);
 	return code;
 }
 
-static enum ctl_exit run_job(const struct ctl *c, const char *dir, const json_t *scheduled, json_t *all)
+static enum ctl_exit run_job(const struct ctl *c, const char *dir, const struct backup_job *scheduled,
+                             struct guest_result_list *all)
 {
-	struct job j = {c,
-	                scheduled,
-	                backup_settings(c, dir, scheduled),
-	                .source.fd = -1,
-	                .target = {.fd = -1, .lock = -1},
-	                .rows = json_array()};
+	struct job j = {c, scheduled, backup_settings(c, dir, scheduled), .source.fd = -1,
+	                .target = {.fd = -1, .lock = -1}};
 	bool mended = false;
 	enum ctl_exit code;
 
 	if (scheduled)
-		j.settings.to = ctl_text(scheduled, "target");
+		j.settings.to = scheduled->target;
 	if (!j.settings.keep && ctl_has(c, &backup_min_age))
 		ctl_warn("notice: --min-age has no effect, since nothing is deleted without --keep");
 	if (run_guests(&j, &mended))
 		code = conclude(&j, mended ? CTL_DEGRADED : CTL_OK, j.target.fault);
 	else
 		code = conclude(&j, CTL_FAILED, last_failure());
-	json_array_extend(all, j.rows);
-	json_decref(j.rows);
+	FOR_EACH_IN(row, &j.rows)
+		LIST_APPEND(ctl_arena(), all, row);
 	target_detach(&j.target);
 	place_close(&j.source);
 	return code;
@@ -369,51 +342,53 @@ static enum ctl_exit run_job(const struct ctl *c, const char *dir, const json_t 
 /* --- the command --- */
 
 /* With the job's target it is that job, so that a run by hand keeps to its retention. */
-static const json_t *job_meant(const struct ctl *c, const json_t *jobs, const char *dir)
+static const struct backup_job *job_meant(const struct ctl *c, const struct backup_job_list *jobs,
+                                          const char *dir)
 {
 	char *real, *target = NULL;
 	size_t index;
-	const json_t *job;
+	const struct backup_job *job;
 
 	shut(path_open(dir, &real));
 	job = jobs_find(jobs, real, &index);
 	if (job && ctl_has(c, &backup_to)) {
 		shut(path_open(ctl_value(c, &backup_to), &target));
-		job = ctl_is(job, "target", target) ? job : NULL;
+		job = strcmp(job->target, target) == 0 ? job : NULL;
 	}
 	mem_free(target);
 	mem_free(real);
 	return job;
 }
 
-static enum ctl_exit run_one(const struct ctl *c, const json_t *jobs, const char *dir, json_t *rows)
+static enum ctl_exit run_one(const struct ctl *c, const struct backup_job_list *jobs, const char *dir,
+                             struct guest_result_list *rows)
 {
-	const json_t *job = job_meant(c, jobs, dir);
+	const struct backup_job *job = job_meant(c, jobs, dir);
 
 	if (job || ctl_has(c, &backup_to))
-		return run_job(c, job ? ctl_text(job, "path") : dir, job, rows);
+		return run_job(c, job ? job->path : dir, job, rows);
 	return fail_with(CTL_USAGE, "--to is missing, and this machine has no job for %s that you can read",
 	                 shown(dir, NULL));
 }
 
 static enum ctl_exit run(struct ctl *c, const char *dir)
 {
-	json_t *jobs = jobs_load(c), *rows = json_array();
-	enum ctl_exit code = !jobs ? CTL_FAILED : dir ? run_one(c, jobs, dir, rows) : CTL_OK;
-	const json_t *job;
-	size_t i;
+	struct backup_job_list jobs;
+	struct backup_result result = {0};
+	enum ctl_exit code = CTL_OK;
 
-	json_array_foreach(dir ? NULL : jobs, i, job)
-		code = worse(code, run_job(c, ctl_text(job, "path"), job, rows));
-	if (!dir && jobs && json_array_size(jobs) == 0) {
-		fail("this machine has no job that you can read; name a directory and --to, or see "
-		     "distcloud backup schedule");
+	if (!jobs_load(c, &jobs))
+		return CTL_FAILED;
+	if (!dir && jobs.n == 0)
+		return fail_with(CTL_FAILED, "this machine has no job that you can read; name a directory and "
+		                             "--to, or see distcloud backup schedule");
+	if (dir)
+		code = run_one(c, &jobs, dir, &result.guests);
+	else
+		FOR_EACH_IN(job, &jobs)
+			code = worse(code, run_job(c, job->path, job, &result.guests));
+	if (c->json && result.guests.n > 0 && PRINT_JSON(backup_result, &result) != CTL_OK)
 		code = CTL_FAILED;
-	}
-	if (c->json && json_array_size(rows) > 0 && ctl_print_json(rows) != CTL_OK)
-		code = CTL_FAILED;
-	json_decref(rows);
-	json_decref(jobs);
 	return code;
 }
 
@@ -446,6 +421,7 @@ const struct command command_backup_run = {
 	.arguments_max = 1,
 	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(backup_result),
 	.check = check,
 	.run = run,
 };

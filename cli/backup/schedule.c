@@ -41,17 +41,15 @@ static bool timer_uninstall(void)
 /* --- snapshots that no run will need --- */
 
 /* Of a job or a record. A directory that is gone has none. */
-static bool release(const char *dir, const json_t *job)
+static bool release(const char *dir, const char *mark, bool each)
 {
-	const char *mark = ctl_text(job, "mark");
 	struct place top = {.given = dir};
 	struct names names = {0};
 	bool good = true;
 
 	top.fd = path_open(dir, &top.dir);
 	if (top.fd >= 0 && is_mark(mark) && ctl_is_on_mount(top.dir) && fstat(top.fd, &top.st) == 0)
-		good = json_is_true(json_object_get(job, "each")) ? guests_read(&top, &names)
-		                                                  : guest_release(&top, mark, NULL);
+		good = each ? guests_read(&top, &names) : guest_release(&top, mark, NULL);
 	for (unsigned i = 0; i < names.n; i++) {
 		struct place guest;
 
@@ -72,65 +70,77 @@ static bool is_root(void)
 
 /* --- schedule --- */
 
+#define SCHEDULED_JOB_FIELDS(X) X(INLINE(backup_job), job) X(TEXT, timer, NULLABLE)
+SCHEMA(scheduled_job, SCHEDULED_JOB_FIELDS);
+
 static bool is_guest(const struct place *p)
 {
 	return guest_has_files(p) ? snapshot_is_possible(p) : fail(NO_FILES, shown(p->dir, NULL));
 }
 
-static json_t *job_new(const struct settings *s, const struct place *source, const struct target *t,
-                       const json_t *old)
+static bool is_utf8(const char *text)
 {
-	const char *machine = old ? ctl_text(old, "machine") : machine_name();
-	char *path = ctl_datastore_path(source->dir), mark[MARK_BYTES];
-	json_t *job;
+	return is_text_of(text, text);
+}
 
-	mark_make(machine, t->path, mark, sizeof(mark));
-	job = json_pack("{s:s, s:s, s:b, s:s, s:I, s:I, s:I, s:s, s:s}", "path", source->dir, "source", path,
-	                "each", s->each, "target", t->path, "keep", (json_int_t)s->keep, "min_age_s",
-	                (json_int_t)s->min_age_s, "full_every_s", (json_int_t)s->full_every_s, "machine",
-	                machine, "mark", mark);
-	if (!job)
-		fail("the paths of a job have to be UTF-8");
-	mem_free(path);
-	return job;
+static struct backup_job *job_new(const struct settings *s, const struct place *source, const struct target *t,
+                                  const struct backup_job *old)
+{
+	const char *machine = old ? old->machine : machine_name();
+	const char *path = arena_take_text(ctl_arena(), ctl_datastore_path(source->dir));
+	char *mark = arena_alloc(ctl_arena(), MARK_BYTES);
+	const struct backup_job job = {.path = source->dir,
+	                               .source = path,
+	                               .each = s->each,
+	                               .target = t->path,
+	                               .keep = s->keep,
+	                               .min_age_s = s->min_age_s,
+	                               .full_every_s = s->full_every_s,
+	                               .machine = machine,
+	                               .mark = mark};
+
+	mark_make(machine, t->path, mark, MARK_BYTES);
+	if (is_utf8(job.path) && is_utf8(job.source) && is_utf8(job.target) && is_utf8(machine))
+		return arena_dup(ctl_arena(), &job, sizeof(job));
+	fail("the paths of a job have to be UTF-8");
+	return NULL;
 }
 
 /* The record comes first, so that no job runs unwatched. A warning stays until a run succeeds. */
-static bool store(const struct ctl *c, json_t *jobs, json_t *job)
+static bool store(const struct ctl *c, struct backup_job_list *jobs, struct backup_job *job)
 {
 	size_t index = 0;
-	const json_t *old = jobs_find(jobs, ctl_text(job, "path"), &index);
-	const bool goes_on = old && json_equal(json_object_get(old, "mark"), json_object_get(job, "mark")) &&
-	                     json_equal(json_object_get(old, "each"), json_object_get(job, "each"));
+	const struct backup_job *old = jobs_find(jobs, job->path, &index);
+	const bool goes_on =
+		old && strcmp(old->mark, job->mark) == 0 && old->has.each && old->each == job->each;
 
-	if (!goes_on && !record_put(job, "scheduled", 0, ""))
+	if (!goes_on && !record_put(job, BACKUP_JOB_SCHEDULED, 0, ""))
 		return false;
 	if (old && !goes_on)
-		(void)release(ctl_text(old, "path"), old);
+		(void)release(old->path, old->mark, old->each);
 	if (old)
-		json_array_set(jobs, index, job);
+		jobs->at[index] = job;
 	else
-		json_array_append(jobs, job);
+		LIST_APPEND(ctl_arena(), jobs, job);
 	return jobs_save(c, jobs);
 }
 
-static enum ctl_exit start(const struct ctl *c, json_t *job)
+static enum ctl_exit start(const struct ctl *c, const struct backup_job *job)
 {
 	const bool timed = has_timers(c) && timer_install(ctl_value(c, &option_at));
 	char age[TIME_TEXT_BYTES], full[TIME_TEXT_BYTES];
+	const struct scheduled_job result = {.job = *job, .timer = timed ? TIMER : NULL};
 
-	json_object_set_new(job, "timer", timed ? json_string(TIMER) : json_null());
 	if (c->json)
-		(void)ctl_print_json(job);
+		(void)PRINT_JSON(scheduled_job, &result);
 	else
 		printf("%s%s is backed up to %s every night%s\nit keeps %" PRIu64
 		       " runs and all of the last %s, "
 		       "and begins a new chain every %s\n",
-		       json_is_true(json_object_get(job, "each")) ? "each guest in " : "",
-		       shown(ctl_text(job, "path"), NULL), shown(ctl_text(job, "target"), NULL),
-		       timed ? ", by " TIMER : "", ctl_number(job, "keep"),
-		       time_format((nsec_t)ctl_number(job, "min_age_s") * NSEC_SEC, age),
-		       time_format((nsec_t)ctl_number(job, "full_every_s") * NSEC_SEC, full));
+		       job->each ? "each guest in " : "", shown(job->path, NULL), shown(job->target, NULL),
+		       timed ? ", by " TIMER : "", job->keep,
+		       time_format((nsec_t)job->min_age_s * NSEC_SEC, age),
+		       time_format((nsec_t)job->full_every_s * NSEC_SEC, full));
 	if (!timed)
 		ctl_warn("no timer runs it yet, since that needs systemd and the usual configuration file: "
 		         "let cron call distcloud backup run every night");
@@ -140,7 +150,8 @@ static enum ctl_exit start(const struct ctl *c, json_t *job)
 static enum ctl_exit run_schedule(struct ctl *c, const char *dir)
 {
 	struct settings s = backup_settings(c, dir, NULL);
-	json_t *jobs = is_root() ? jobs_load(c) : NULL, *job = NULL;
+	struct backup_job_list jobs;
+	struct backup_job *job = NULL;
 	struct target t = {.fd = -1, .lock = -1};
 	struct place source = {.fd = -1};
 	enum ctl_exit code = CTL_FAILED;
@@ -148,13 +159,12 @@ static enum ctl_exit run_schedule(struct ctl *c, const char *dir)
 
 	if (!ctl_has(c, &backup_min_age))
 		s.min_age_s = (s.keep - 1) * DAY_S;
-	if (jobs && source_enter(dir, s.each, &source) && (s.each || is_guest(&source)) &&
-	    target_attach(s.to, TARGET_WRITE, &t) && (!t.is_new || (target_lock(&t) && target_save(&t))))
-		job = job_new(&s, &source, &t, jobs_find(jobs, source.dir, &index));
-	if (job && store(c, jobs, job))
+	if (is_root() && jobs_load(c, &jobs) && source_enter(dir, s.each, &source) &&
+	    (s.each || is_guest(&source)) && target_attach(s.to, TARGET_WRITE, &t) &&
+	    (!t.is_new || (target_lock(&t) && target_save(&t))))
+		job = job_new(&s, &source, &t, jobs_find(&jobs, source.dir, &index));
+	if (job && store(c, &jobs, job))
 		code = start(c, job);
-	json_decref(job);
-	json_decref(jobs);
 	target_detach(&t);
 	place_close(&source);
 	return code;
@@ -178,16 +188,19 @@ static const char *check_schedule(const struct ctl *c)
 
 /* --- unschedule --- */
 
+#define ENDED_JOB_FIELDS(X) X(PATH, path) X(PATH, machine)
+SCHEMA(ended_job, ENDED_JOB_FIELDS);
+
 /* The job goes first: that works without a cluster. */
-static bool end_job(const struct ctl *c, json_t *jobs, size_t index)
+static bool end_job(const struct ctl *c, struct backup_job_list *jobs, size_t index)
 {
-	json_array_remove(jobs, index);
-	return jobs_save(c, jobs) && (json_array_size(jobs) > 0 || !has_timers(c) || timer_uninstall());
+	list_remove(jobs, index);
+	return jobs_save(c, jobs) && (jobs->n > 0 || !has_timers(c) || timer_uninstall());
 }
 
 static bool end_record(const char *dir, const char *machine, bool had_job)
 {
-	json_t *was;
+	struct backup_job_record was;
 	const int rc = record_remove(dir, machine, &was);
 	bool good = rc == 0 || (rc == -ENODATA && had_job);
 
@@ -199,9 +212,7 @@ static bool end_record(const char *dir, const char *machine, bool had_job)
 		     "on another machine",
 		     rc == -ENODEV ? "that path is on no mount of a datastore" : err_text(rc),
 		     shown(machine, NULL));
-	good = good && release(dir, was);
-	json_decref(was);
-	return good;
+	return good && release(dir, was.mark, was.each);
 }
 
 /* Without a job or a mount there is nothing to end, as end_record() will say. */
@@ -221,30 +232,27 @@ static bool consent(const struct ctl *c, const char *dir, bool has_job)
 
 static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 {
-	json_t *jobs = is_root() ? jobs_load(c) : NULL, *job, *ended;
+	struct backup_job_list jobs;
+	const struct backup_job *job;
 	const char *machine = ctl_value(c, &option_machine);
 	char *real, *dir;
 	size_t index = 0;
 	bool agreed, good;
 
-	if (!jobs)
+	if (!is_root() || !jobs_load(c, &jobs))
 		return CTL_FAILED;
 	shut(path_open(given, &real));
-	job = jobs_find(jobs, real, &index);
-	job = job && (!machine || ctl_is(job, "machine", machine)) ? json_incref(job) : NULL;
-	machine = job ? ctl_text(job, "machine") : machine ? machine : machine_name();
+	job = jobs_find(&jobs, real, &index);
+	job = job && (!machine || strcmp(job->machine, machine) == 0) ? job : NULL;
+	machine = job ? job->machine : machine ? machine : machine_name();
 	dir = job ? NULL : ctl_path_on_mount(real); /* as status names it */
-	dir = dir ? dir : mem_printf("%s", job ? ctl_text(job, "path") : real);
+	dir = dir ? dir : mem_printf("%s", job ? job->path : real);
 	agreed = consent(c, dir, job);
-	good = agreed && (!job || end_job(c, jobs, index)) && end_record(dir, machine, job);
-	ended = json_pack("{s:o, s:o}", "path", admin_path(dir), "machine", admin_path(machine));
+	good = agreed && (!job || end_job(c, &jobs, index)) && end_record(dir, machine, job);
 	if (good && c->json)
-		good = ctl_print_json(ended) == CTL_OK;
+		good = PRINT_JSON(ended_job, (&(struct ended_job){.path = dir, .machine = machine})) == CTL_OK;
 	else if (good)
 		printf("%s no longer backs up %s; the backups stay\n", shown(machine, NULL), shown(dir, NULL));
-	json_decref(ended);
-	json_decref(job);
-	json_decref(jobs);
 	mem_free(dir);
 	mem_free(real);
 	return good ? CTL_OK : agreed ? CTL_FAILED : CTL_DEGRADED;
@@ -269,6 +277,7 @@ const struct command command_backup_schedule = {
 	.arguments_max = 1,
 	.options = OPTIONS(SETTINGS_OPTIONS, &option_at),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(scheduled_job),
 	.check = check_schedule,
 	.run = run_schedule,
 };
@@ -285,5 +294,6 @@ const struct command command_backup_unschedule = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_machine, &option_yes),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(ended_job),
 	.run = run_unschedule,
 };

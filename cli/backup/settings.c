@@ -48,14 +48,16 @@ const char *backup_check(const struct ctl *c)
 	return seconds_given(c, &backup_full_every, &n) ? NULL : "--full-every takes a time " TIME_EXAMPLES;
 }
 
-struct settings backup_settings(const struct ctl *c, const char *dir, const json_t *job)
+struct settings backup_settings(const struct ctl *c, const char *dir, const struct backup_job *job)
 {
+	static const struct backup_job defaults = {.target = "", .full_every_s = FULL_EVERY_S};
+	const struct backup_job *base = job ? job : &defaults;
 	struct settings s = {dir,
-	                     ctl_has(c, &backup_to) ? ctl_value(c, &backup_to) : ctl_text(job, "target"),
-	                     ctl_has(c, &backup_each) || json_is_true(json_object_get(job, "each")),
-	                     ctl_number(job, "keep"),
-	                     ctl_number(job, "min_age_s"),
-	                     job ? ctl_number(job, "full_every_s") : FULL_EVERY_S};
+	                     ctl_has(c, &backup_to) ? ctl_value(c, &backup_to) : base->target,
+	                     ctl_has(c, &backup_each) || base->each,
+	                     base->keep,
+	                     base->min_age_s,
+	                     base->full_every_s};
 
 	CHECK(keep_given(c, &s.keep) && seconds_given(c, &backup_min_age, &s.min_age_s) &&
 	      seconds_given(c, &backup_full_every, &s.full_every_s));

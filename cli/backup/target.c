@@ -3,31 +3,23 @@
 #include "cli/backup/private.h"
 
 #include <mntent.h>
-#include <stdlib.h>
 
 #define LOCK_FILE OWN_PREFIX "lock"
 #define INDEX_BYTES_MAX (64u << 20)
 
 /* --- the index --- */
 
-static const char *entry_name(const json_t *entry, char out[NAME_MAX + 1])
+#define BACKUP_INDEX_FIELDS(X) X(LIST(index_entry), guests)
+SCHEMA(backup_index, BACKUP_INDEX_FIELDS);
+
+static bool is_index(const struct backup_index *index)
 {
-	const char *name = admin_get_path(entry, out, NAME_MAX + 1);
+	bool good = true;
 
-	return is_plain_name(name) ? name : NULL;
-}
-
-static bool is_index(const json_t *guests)
-{
-	bool good = json_is_array(guests);
-	char name[NAME_MAX + 1];
-	const json_t *entry, *run;
-	size_t i, k;
-
-	json_array_foreach(guests, i, entry) {
-		good = good && entry_name(entry, name);
-		json_array_foreach(json_object_get(entry, "runs"), k, run)
-			good = good && json_is_string(run) && is_run_name(json_string_value(run));
+	FOR_EACH_IN(entry, &index->guests) {
+		good = good && is_plain_name(entry->path);
+		FOR_EACH_IN(run, &entry->runs)
+			good = good && is_run_name(run->name);
 	}
 	return good;
 }
@@ -37,47 +29,38 @@ static void load_index(struct target *t)
 	struct span text;
 	const int rc = plain_read(t->fd, INDEX_FILE, INDEX_BYTES_MAX, &text);
 	json_t *content = NULL;
-	const char *why = rc == -ENOENT ? "is missing" : rc < 0 ? "cannot be read: " : unseal(text, &content);
+	const char *why = rc == -ENOENT ? "is missing"
+	                  : rc < 0      ? "cannot be read: "
+	                                : unseal(ctl_arena(), text, &content);
+	struct backup_index index;
 
-	if (!why && !is_index(json_object_get(content, "guests")))
+	if (!why && (!FROM_JSON(backup_index, ctl_arena(), content, &index) || !is_index(&index)))
 		why = "has a wrong or missing field";
-	json_decref(t->index);
 	mem_free(t->fault);
-	t->index = why ? json_array() : json_incref(json_object_get(content, "guests"));
+	t->index = arena_alloc(ctl_arena(), sizeof(*t->index));
+	if (!why)
+		*t->index = index.guests;
 	t->fault = NULL;
-	t->is_new = false;
-	if (rc == -ENOENT) {
-		char **guests = target_guests(t);
-
-		t->is_new = !guests[0];
-		guests_free(guests);
-	}
+	t->is_new = rc == -ENOENT && target_guests(t).n == 0;
 	if (why && !t->is_new)
 		t->fault = mem_printf("%s %s%s", shown(t->path, INDEX_FILE), why,
 		                      rc < 0 && rc != -ENOENT ? err_text(rc) : "");
-	json_decref(content);
 	span_free(&text);
 }
 
 bool target_save(struct target *t)
 {
-	json_t *content = json_pack("{s:O}", "guests", t->index);
-	char *text = seal(content);
+	char *text = seal(TO_JSON(backup_index, &(struct backup_index){.guests = *t->index}));
 	const int rc = plain_write(t->fd, INDEX_FILE, span_of(text));
 
 	mem_free(text);
-	json_decref(content);
 	return rc == 0 || fail("cannot write %s: %s", shown(t->path, INDEX_FILE), err_text(rc));
 }
 
-json_t *target_entry(const struct target *t, const char *guest)
+const struct index_entry *target_entry(const struct target *t, const char *guest)
 {
-	char name[NAME_MAX + 1];
-	json_t *entry;
-	size_t i;
-
-	json_array_foreach(t->index, i, entry)
-		if (strcmp(entry_name(entry, name), guest) == 0)
+	FOR_EACH_IN(entry, t->index)
+		if (strcmp(entry->path, guest) == 0)
 			return entry;
 	return NULL;
 }
@@ -102,54 +85,43 @@ static bool has_runs(int dir, const char *guest)
 
 static int by_name(const void *a, const void *b)
 {
-	return strcmp(*(char *const *)a, *(char *const *)b);
+	return strcmp(a, b);
 }
 
-char **target_guests(const struct target *t)
+struct text_list target_guests(const struct target *t)
 {
 	struct names names;
 	const int rc = names_read(t->fd, &names);
-	char **guests = mem_new_array(names.n + json_array_size(t->index) + 1, sizeof(*guests));
-	char name[NAME_MAX + 1];
-	const json_t *entry;
-	size_t n = 0, i;
+	struct text_list guests = {0};
 
-	json_array_foreach(t->index, i, entry)
-		guests[n++] = mem_printf("%s", entry_name(entry, name));
-	for (i = 0; rc == 0 && i < names.n; i++)
+	FOR_EACH_IN(entry, t->index)
+		LIST_APPEND(ctl_arena(), &guests, entry->path);
+	for (unsigned i = 0; rc == 0 && i < names.n; i++)
 		if (!target_entry(t, names.entry[i]->d_name) && has_runs(t->fd, names.entry[i]->d_name))
-			guests[n++] = mem_printf("%s", names.entry[i]->d_name);
-	qsort(guests, n, sizeof(*guests), by_name);
+			LIST_APPEND(ctl_arena(), &guests, arena_text(ctl_arena(), names.entry[i]->d_name));
+	list_sort(&guests, by_name);
 	names_free(&names);
 	return guests;
-}
-
-void guests_free(char **guests)
-{
-	for (char **one = guests; *one; one++)
-		mem_free(*one);
-	mem_free(guests);
 }
 
 bool target_each(const struct target *t, const char *guest, void (*each)(void *ctx, const struct history *h),
                  void *ctx)
 {
-	char **guests = target_guests(t);
+	const struct text_list guests = target_guests(t);
 	bool good = true, found = !guest;
 
-	for (char **one = guests; *one; one++) {
+	FOR_EACH_IN(one, &guests) {
 		struct history h;
 
-		if (guest && strcmp(*one, guest) != 0)
+		if (guest && strcmp(one, guest) != 0)
 			continue;
 		found = true;
-		if (history_load(t, *one, &h))
+		if (history_load(t, one, &h))
 			each(ctx, &h);
 		else
 			good = false;
 		history_unload(&h);
 	}
-	guests_free(guests);
 	return found ? good
 	             : fail("%s has no backup of a guest called \"%s\"; distcloud backup list names them",
 	                    shown(t->path, NULL), shown(guest, NULL));
@@ -236,7 +208,6 @@ void target_detach(struct target *t)
 {
 	shut(t->fd);
 	shut(t->lock);
-	json_decref(t->index);
 	mem_free(t->fault);
 	mem_free(t->path);
 }

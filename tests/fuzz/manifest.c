@@ -5,10 +5,10 @@
 
 static void check_names(const struct manifest *m)
 {
-	CHECK(is_run_name(m->run) && is_mark(m->mark) && m->n > 0 && m->n <= SNAPSHOT_FILES_MAX);
+	CHECK(is_run_name(m->run) && is_mark(m->mark) && m->files.n > 0 && m->files.n <= SNAPSHOT_FILES_MAX);
 	CHECK(!m->parent[0] ||
 	      (!strchr(m->parent, '/') && m->parent[0] != '.' && strcmp(m->parent, m->run) < 0));
-	for (const struct saved *s = m->file; s < m->file + m->n; s++) {
+	FOR_EACH_IN(s, &m->files) {
 		CHECK(s->name[0] && !strchr(s->name, '/') && strcmp(s->name, ".") != 0 &&
 		      strcmp(s->name, "..") != 0);
 		CHECK(manifest_file(m, s->name) == s && s->size <= FILE_BYTES_MAX &&
@@ -18,20 +18,19 @@ static void check_names(const struct manifest *m)
 
 static void parse(struct span text)
 {
-	static struct manifest m, again;
+	LOCAL_ARENA(a);
+	struct manifest m, again;
 
-	if (!manifest_parse(text, &m)) {
+	if (!manifest_parse(&a, text, &m)) {
 		char *printed = manifest_print(&m), *twice;
 
 		check_names(&m);
-		CHECK(!manifest_parse(span_of(printed), &again));
+		CHECK(!manifest_parse(&a, span_of(printed), &again));
 		twice = manifest_print(&again);
 		CHECK(strcmp(printed, twice) == 0);
-		manifest_free(&again);
 		mem_free(twice);
 		mem_free(printed);
 	}
-	manifest_free(&m);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -45,6 +44,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		parse(span_of(sealed));
 		mem_free(sealed);
 	}
-	json_decref(content);
 	return 0;
 }
