@@ -110,6 +110,7 @@ static const char *misfit(const struct schema_field *f, const json_t *v)
 /* --- from JSON; these return the first error, or NULL --- */
 
 static const char *read_struct(const struct schema *s, struct arena *a, const json_t *o, void *out);
+static bool is_given(const struct schema_field *f, const void *entry);
 
 static const char *read_items(const struct schema_field *f, struct arena *a, const json_t *v, void *list)
 {
@@ -209,8 +210,8 @@ static const char *read_field(const struct schema_field *f, struct arena *a, con
 	const char *wanted = misfit(f, v);
 	const char *inner = read_value(f, a, o, wanted ? NULL : v, (char *)out + f->value_at);
 
-	if (f->type == FIELD_INLINE && f->optional && inner) /* it is there only if all its keys are */
-		return NULL;
+	if (f->type == FIELD_INLINE && !is_given(f, out)) /* with some of its keys, the others are missing */
+		return f->optional || f->isolated ? NULL : inner;
 	AT(bool, out, f->has_at) = !wanted && v && f->type != FIELD_LOCAL;
 	if (!wanted)
 		return f->isolated ? NULL : inner;
