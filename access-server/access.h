@@ -122,12 +122,6 @@ void access_asked_by_leaver(struct access *a, const struct msg *m);
 extern const struct admin_handler access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, struct arena *arena, struct server_stats *out);
 
-/* --- admin_local.c --- */
-json_t *access_run_local_files(void *ctx, const json_t *args, enum status *status);
-
-/* --- admin_waits.c --- */
-json_t *access_run_waits(void *ctx, const json_t *args, enum status *status);
-
 /* --- report.c --- */
 void access_report(struct server *s, struct server_report *r);
 bool access_report_host(struct server *s, unsigned index, struct host_report *r);

@@ -1,17 +1,9 @@
-/* What `distcloud` may ask an access server, by a verb, answered as JSON:
- *
- *   stats       counters: what every server has, and those of the volume and the front ends
- *   file        {"ino": N}: the file as its holder has it now
- *   waits       {"path", "ino": N or 0}: the requests that wait (admin_waits.c)
- *   open-files  the files that programs and clients have open
- *   local-files those that are written with local durability (admin_local.c)
- *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
-#include "access-server/access.h"
+/* What `distcloud` may ask an access server. The verbs are declared in common/admin/verbs. */
+#include "access-server/admin.h"
 #include "access-server/machine_sys.h"
 
-#include <stdio.h>
-
 #include "access-server/volume/wait.h"
+#include "common/admin/verbs/server_files.h"
 #include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 
@@ -63,126 +55,84 @@ void access_stats(struct server *s, struct arena *arena, struct server_stats *ou
 	FIELD_SET(out, map, map ? map->version : 0);
 }
 
-/* "lost": {"ms_ago", "epoch", "by": server id or 0, "why", "handles": not closed yet}; absent without a
- * recent loss */
-static void add_loss(struct access *a, uint64_t ino, json_t *o)
+static bool run_file(struct admin_call *call, const struct access_file_request *in, struct access_file *out)
 {
-	struct vol_loss loss;
-	json_t *lost;
-
-	if (!vol_get_loss(a->volume, ino, &loss))
-		return;
-	lost = json_object();
-	admin_put(lost, "ms_ago", (uint64_t)((clock_boottime() - loss.at) / NSEC_MSEC));
-	admin_put(lost, "epoch", loss.epoch);
-	admin_put(lost, "by", loss.by);
-	admin_put_text(lost, "why", loss.why);
-	admin_put(lost, "handles", loss.handles);
-	json_object_set_new(o, "lost", lost);
-}
-
-/* "guests": for each of the "pids", the name of its guest or "". A member learns none of other projects. */
-static void add_guests(const struct access *a, const json_t *args, json_t *o)
-{
-	json_t *guests, *pid;
-	char name[80];
-	size_t i;
-
-	if (!json_object_get(args, "pids") ||
-	    (admin_asker(args) && admin_asker(args) != a->server.config.project))
-		return;
-	json_object_set_new(o, "guests", guests = json_array());
-	json_array_foreach(json_object_get(args, "pids"), i, pid) {
-		const bool is_guest = machine_guest_of((uint64_t)json_integer_value(pid), name, sizeof(name));
-
-		json_array_append_new(guests, admin_text(is_guest ? name : ""));
-	}
-}
-
-static json_t *run_file(void *ctx, const json_t *args, enum status *status)
-{
-	struct access *a = ctx;
-	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
+	struct access *a = call->ctx;
 	struct vol_file_stats f;
-	bool held = vol_get_file(a->volume, ino, &f);
-	json_t *o = json_object();
+	struct vol_loss loss;
+	char name[80];
 
-	(void)status;
-	json_object_set_new(o, "held", json_boolean(held));
-	admin_put(o, "waiting_ms", (uint64_t)(vol_waiting(a->volume, ino) / NSEC_MSEC));
-	add_loss(a, ino, o);
-	add_guests(a, args, o);
-	if (!held)
-		return o;
-	admin_put(o, "epoch", f.epoch);
-	admin_put(o, "size", f.size);
-	admin_put(o, "mtime", f.mtime);
-	admin_put(o, "unflushed_bytes", f.unflushed_bytes);
-	return o;
+	out->held = out->has.now = vol_get_file(a->volume, in->ino, &f);
+	if (out->held)
+		out->now = (struct holder_view){.epoch = f.epoch, .size = f.size, .mtime = f.mtime,
+		                                .unflushed_bytes = f.unflushed_bytes};
+	out->waiting_ms = (uint64_t)(vol_waiting(a->volume, in->ino) / NSEC_MSEC);
+	out->has.lost = vol_get_loss(a->volume, in->ino, &loss);
+	if (out->has.lost)
+		out->lost = (struct lease_loss){.ms_ago = (uint64_t)((clock_boottime() - loss.at) / NSEC_MSEC),
+		                                .epoch = loss.epoch, .by = loss.by, .why = loss.why,
+		                                .handles = loss.handles};
+	/* A member learns no names of another project's guests. */
+	out->has.guests = in->has.pids && (!call->asker || call->asker == a->server.config.project);
+	for (size_t i = 0; out->has.guests && i < in->pids.n; i++) {
+		const bool is_guest = machine_guest_of(in->pids.at[i], name, sizeof(name));
+
+		LIST_APPEND(call->arena, &out->guests, is_guest ? arena_text(call->arena, name) : "");
+	}
+	return true;
 }
 
-/* Such as "nfs_connections", which is 0 if that front end is not enabled. */
-static void add_connections(const struct access *a, const struct front_end *row, json_t *o)
+/* 0 if that front end is not enabled. */
+static uint64_t connections_of(const struct access *a, const char *front_end)
 {
-	uint64_t n = 0;
-	char key[64];
-
 	FOR_EACH_FRONT(a, f, connections)
-		n += f->row == row ? row->connections(f->self) : 0;
-	snprintf(key, sizeof(key), "%s_connections", row->name);
-	admin_put(o, key, n);
+		if (strcmp(f->row->name, front_end) == 0)
+			return f->row->connections(f->self);
+	return 0;
 }
 
-/* -> {"open": how many, "files": [{"ino", "path": "" if none is cached, "writing"}], "nfs_connections"} */
-static json_t *run_open_files(void *ctx, const json_t *args UNUSED, enum status *status UNUSED)
+static bool run_open_files(struct admin_call *call, const struct no_fields *in UNUSED, struct open_files *out)
 {
-	struct access *a = ctx;
+	struct access *a = call->ctx;
 	struct vol_open_file file[OPEN_FILES_NAMED];
-	const unsigned open = vol_get_open_files(a->volume, file, OPEN_FILES_NAMED);
-	json_t *o = json_object(), *files = json_array();
 	char buffer[WAIT_PATH_BYTES];
 	size_t bytes = 0;
 
-	for (unsigned i = 0; i < MIN(open, (unsigned)OPEN_FILES_NAMED) && bytes < OPEN_PATHS_BYTES; i++) {
+	out->open = vol_get_open_files(a->volume, file, OPEN_FILES_NAMED);
+	for (unsigned i = 0; i < out->open && i < OPEN_FILES_NAMED && bytes < OPEN_PATHS_BYTES; i++) {
 		const char *path = vol_wait_path(a->volume, &(struct vol_req){.ino = file[i].ino}, buffer);
 
 		bytes += strlen(path);
-		json_array_append_new(files, json_pack("{s:I, s:o, s:b}", "ino", (json_int_t)file[i].ino,
-		                                       "path", admin_path(path), "writing", file[i].writing));
+		LIST_NEW(call->arena, &out->files, .ino = file[i].ino, .path = arena_text(call->arena, path),
+		         .writing = file[i].writing);
 	}
-	admin_put(o, "open", open);
-	json_object_set_new(o, "files", files);
-	for (const struct front_end *const *row = front_ends; *row; row++)
-		if ((*row)->connections)
-			add_connections(a, *row, o);
-	return o;
+	out->nfs_connections = connections_of(a, "nfs");
+	out->nbd_connections = connections_of(a, "nbd");
+	return true;
 }
 
-static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status)
+static bool run_invalidate(struct admin_call *call, const struct inode_number *in, struct inode_number *out)
 {
-	struct access *a = ctx;
-	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
+	struct access *a = call->ctx;
 	bool caches = false;
-	json_t *o;
 
 	FOR_EACH_FRONT(a, f, invalidate)
 		caches = true;
 	if (!caches)
-		return admin_refuse(status, STATUS_INVALID, "this server has no mount");
-	if (!ino)
-		return admin_refuse(status, STATUS_INVALID, "say which inode: {\"ino\": N}");
+		return admin_reject(call, STATUS_INVALID, "this server has no mount");
+	if (!in->ino)
+		return admin_reject(call, STATUS_INVALID, "say which inode: {\"ino\": N}");
 	FOR_EACH_FRONT(a, f, invalidate)
-		f->row->invalidate(f->self, ino);
-	o = json_object();
-	admin_put(o, "ino", ino);
-	return o;
+		f->row->invalidate(f->self, in->ino);
+	out->ino = in->ino;
+	return true;
 }
 
 const struct admin_handler access_verbs[ACCESS_VERBS] = {
 	ADMIN_HANDLER(stats, server_run_stats),
-	UNTYPED_HANDLER("file", run_file, 0),
-	UNTYPED_HANDLER("waits", access_run_waits, 0),
-	UNTYPED_HANDLER("open-files", run_open_files, 0),
-	UNTYPED_HANDLER("local-files", access_run_local_files, 0),
-	UNTYPED_HANDLER("invalidate", run_invalidate, 0),
+	ADMIN_HANDLER(access_file, run_file),
+	ADMIN_HANDLER(waits, access_run_waits),
+	ADMIN_HANDLER(open_files, run_open_files),
+	ADMIN_HANDLER(local_files, access_run_local_files),
+	ADMIN_HANDLER(invalidate, run_invalidate),
 };

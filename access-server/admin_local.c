@@ -1,8 +1,5 @@
-/* The files with local durability that are written here, for `distcloud durability show`:
- *
- *   "files"  [{"ino", "group", "path": "" if none is cached, "confirms": by its log, "behind_ms",
- *            "obstacle": what last kept a flush from the log; "": nothing}] */
-#include "access-server/access.h"
+/* The files with local durability that are written here, for `distcloud durability show`. */
+#include "access-server/admin.h"
 
 #include "access-server/volume/inspect_local.h"
 #include "access-server/volume/wait.h"
@@ -12,26 +9,26 @@
 
 struct listing {
 	struct volume *v;
-	project_t asker;
-	json_t *files;
+	const struct admin_call *call;
+	struct local_file_list *files;
 	size_t bytes;
 };
 
-static const char *obstacle_name(enum local_obstacle obstacle)
+static enum flush_obstacle shown_obstacle(enum local_obstacle obstacle)
 {
 	switch (obstacle) {
 	case LOCAL_NONE: break;
-	case LOCAL_NO_REPLICA: return "no-replica";
-	case LOCAL_NOT_NEEDED: return "not-needed";
-	case LOCAL_HOME_STALE: return "home-stale";
-	case LOCAL_NO_SPACE: return "no-space";
-	case LOCAL_TOO_MANY: return "too-many";
-	case LOCAL_GROWS: return "grows";
-	case LOCAL_BULK: return "bulk";
-	case LOCAL_OTHER_FILE: return "other-file";
-	case LOCAL_SLOW_LINK: return "slow-link";
+	case LOCAL_NO_REPLICA: return OBSTACLE_NO_REPLICA;
+	case LOCAL_NOT_NEEDED: return OBSTACLE_NOT_NEEDED;
+	case LOCAL_HOME_STALE: return OBSTACLE_HOME_STALE;
+	case LOCAL_NO_SPACE: return OBSTACLE_NO_SPACE;
+	case LOCAL_TOO_MANY: return OBSTACLE_TOO_MANY;
+	case LOCAL_GROWS: return OBSTACLE_GROWS;
+	case LOCAL_BULK: return OBSTACLE_BULK;
+	case LOCAL_OTHER_FILE: return OBSTACLE_OTHER_FILE;
+	case LOCAL_SLOW_LINK: return OBSTACLE_SLOW_LINK;
 	}
-	return "";
+	return OBSTACLE_UNKNOWN;
 }
 
 static void add_file(void *ctx, const struct vol_local_file *f)
@@ -39,26 +36,21 @@ static void add_file(void *ctx, const struct vol_local_file *f)
 	struct listing *l = ctx;
 	char buffer[WAIT_PATH_BYTES];
 	const char *path = "";
-	json_t *o;
 
-	if (!project_sees(l->asker, f->ino) || json_array_size(l->files) == FILES_MAX)
+	if (!project_sees(l->call->asker, f->ino) || l->files->n == FILES_MAX)
 		return;
 	if (l->bytes < PATHS_BYTES)
 		path = vol_wait_path(l->v, &(struct vol_req){.ino = f->ino}, buffer);
 	l->bytes += strlen(path);
-	o = json_pack("{s:o, s:b}", "path", admin_path(path), "confirms", f->confirms);
-	admin_put(o, "ino", f->ino);
-	admin_put(o, "group", f->group);
-	admin_put(o, "behind_ms", (uint64_t)DIV_UP(f->behind, NSEC_MSEC));
-	admin_put_text(o, "obstacle", obstacle_name(f->obstacle));
-	json_array_append_new(l->files, o);
+	LIST_NEW(l->call->arena, l->files, .path = arena_text(l->call->arena, path), .confirms = f->confirms,
+	         .ino = f->ino, .group = f->group, .behind_ms = (uint64_t)DIV_UP(f->behind, NSEC_MSEC),
+	         .obstacle = shown_obstacle(f->obstacle));
 }
 
-json_t *access_run_local_files(void *ctx, const json_t *args, enum status *status UNUSED)
+bool access_run_local_files(struct admin_call *call, const struct no_fields *in UNUSED, struct local_files *out)
 {
-	struct access *a = ctx;
-	struct listing l = {a->volume, admin_asker(args), json_array(), 0};
+	struct access *a = call->ctx;
 
-	vol_each_local(a->volume, add_file, &l);
-	return json_pack("{s:o}", "files", l.files);
+	vol_each_local(a->volume, add_file, &(struct listing){a->volume, call, &out->files, 0});
+	return true;
 }

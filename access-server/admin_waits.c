@@ -1,11 +1,5 @@
-/* The requests that wait here, for `distcloud why`. Requests with the same file, operation and reason form one
- * entry, which describes the oldest of them:
- *
- *   "waits"        those that concern the path: [{"op", "ino", "path", "reason", "text", "remedy", "fault",
- *                  "ms", "requests", "servers": [{"id", "kind", "state"}]}]
- *   "other_waits"  the same for other files. Without the catalog, an inode's path may be unknown
- *   "session"      whether this server has a valid one */
-#include "access-server/access.h"
+/* The requests that wait here, for `distcloud why`. */
+#include "access-server/admin.h"
 
 #include "access-server/volume/wait.h"
 #include "common/config/config.h"
@@ -56,71 +50,41 @@ static bool concerns(struct volume *v, const struct vol_req *req, uint64_t ino, 
 	return *own && (strcmp(own, path) == 0 || is_on_the_way(req, own, path));
 }
 
-static json_t *culprits_json(const struct wait_culprits *culprits, enum server_kind kind)
+static void describe(struct arena *a, struct volume *v, const struct groups *all, struct wait_entry_list *out)
 {
-	json_t *list = json_array();
+	for (const struct group *g = all->group; g < all->group + all->n; g++) {
+		struct wait_culprits culprits;
+		const enum wait_reason reason = vol_wait_reason(v, g->oldest, &culprits);
+		const struct wait_name *name = vol_wait_name(reason);
+		char buffer[WAIT_PATH_BYTES];
+		struct wait_entry *entry =
+			LIST_NEW(a, out, .op = vol_op_name(g->oldest->op), .ino = g->oldest->ino,
+			         .path = arena_text(a, vol_wait_path(v, g->oldest, buffer)),
+			         .reason = name->key, .text = name->text, .remedy = name->remedy,
+			         .fault = wait_is_fault(reason), .requests = g->requests,
+			         .ms = (uint64_t)(vol_wait_time(v, g->oldest) / NSEC_MSEC));
 
-	for (unsigned i = 0; i < culprits->n; i++) {
-		json_t *o = json_object();
-
-		admin_put(o, "id", culprits->server[i].id);
-		admin_put_text(o, "kind", config_kind_name(kind));
-		admin_put_text(o, "state", culprits->server[i].state);
-		json_array_append_new(list, o);
+		for (unsigned i = 0; i < culprits.n; i++)
+			LIST_NEW(a, &entry->servers, .id = culprits.server[i].id,
+			         .kind = config_kind_name(name->kind), .state = culprits.server[i].state);
 	}
-	return list;
 }
 
-static json_t *group_json(struct volume *v, const struct group *g)
+bool access_run_waits(struct admin_call *call, const struct file_request *in, struct waits_reply *out)
 {
-	struct wait_culprits culprits;
-	const enum wait_reason reason = vol_wait_reason(v, g->oldest, &culprits);
-	const struct wait_name *name = vol_wait_name(reason);
-	char buffer[WAIT_PATH_BYTES];
-	json_t *o = json_object();
-
-	admin_put_text(o, "op", vol_op_name(g->oldest->op));
-	admin_put(o, "ino", g->oldest->ino);
-	json_object_set_new(o, "path", admin_path(vol_wait_path(v, g->oldest, buffer)));
-	admin_put_text(o, "reason", name->key);
-	admin_put_text(o, "text", name->text);
-	admin_put_text(o, "remedy", name->remedy);
-	admin_put_bool(o, "fault", wait_is_fault(reason));
-	admin_put(o, "ms", (uint64_t)(vol_wait_time(v, g->oldest) / NSEC_MSEC));
-	admin_put(o, "requests", g->requests);
-	json_object_set_new(o, "servers", culprits_json(&culprits, name->kind));
-	return o;
-}
-
-static json_t *groups_json(struct volume *v, const struct groups *all)
-{
-	json_t *list = json_array();
-
-	for (unsigned i = 0; i < all->n; i++)
-		json_array_append_new(list, group_json(v, &all->group[i]));
-	return list;
-}
-
-json_t *access_run_waits(void *ctx, const json_t *args, enum status *status)
-{
-	struct access *a = ctx;
-	const uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
-	char bytes[WAIT_PATH_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	struct access *a = call->ctx;
 	struct volume *v = a->volume;
 	struct groups own = {0}, others = {0};
 	const struct vol_req *req = NULL;
-	json_t *o;
 
-	if (!path)
-		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!in->has.path)
+		return admin_reject(call, STATUS_INVALID, "no path given");
 	while ((req = vol_wait_next(v, req)) && vol_wait_time(v, req) >= SHOWN_AFTER)
-		if (project_sees(admin_asker(args), req->ino))
-			add_to(concerns(v, req, ino, path) ? &own : &others, req,
+		if (project_sees(call->asker, req->ino))
+			add_to(concerns(v, req, in->ino, in->path) ? &own : &others, req,
 			       vol_wait_reason(v, req, NULL));
-	o = json_object();
-	json_object_set_new(o, "waits", groups_json(v, &own));
-	json_object_set_new(o, "other_waits", groups_json(v, &others));
-	admin_put_bool(o, "session", session_valid(a->server.session));
-	return o;
+	describe(call->arena, v, &own, &out->waits);
+	describe(call->arena, v, &others, &out->other_waits);
+	out->session = session_valid(a->server.session);
+	return true;
 }

@@ -1,6 +1,7 @@
 /* What `distcloud` may ask a core server. The verbs are declared in common/admin/verbs. */
 #include "core-server/core.h"
 
+#include "common/admin/verbs/server_files.h"
 #include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -105,37 +106,29 @@ void core_report(struct server *s, struct server_report *r)
 	f->replica_writes = stats.writes;
 }
 
-static json_t *file_json(struct core *c, const json_t *args)
+static bool run_file(struct admin_call *call, const struct core_file_request *in, struct core_file *out)
 {
-	file_id_t file = (file_id_t)json_integer_value(json_object_get(args, "ino"));
-	uint64_t from = (uint64_t)json_integer_value(json_object_get(args, "from"));
+	struct core *c = call->ctx;
+	struct stored_file *f = &out->stored;
+	uint64_t from = in->from, block = 0;
 	struct store_file rec;
 	struct store_block b;
-	uint64_t blocks = 0, holes = 0, pages = 0, block = 0;
-	json_t *o = json_object();
-	bool known = file != 0 && store_get_file(c->store, file, &rec);
 
-	admin_put_bool(o, "known", known);
-	if (!known)
-		return o;
-	admin_put(o, "seal", rec.seal);
-	admin_put(o, "closed", rec.closed);
-	admin_put(o, "map", rec.map);
-	admin_put_bool(o, "complete", rec.complete);
-	admin_put(o, "exceptions", rec.exceptions);
-	for (; store_next_block(c->store, file, from, &block, &b) && block < BLOCK_LOG; from = block + 1) {
-		if (blocks == FILE_COUNT_MAX) {
-			admin_put(o, "next", block);
+	out->known = out->has.stored = in->ino != 0 && store_get_file(c->store, in->ino, &rec);
+	if (!out->known)
+		return true;
+	*f = (struct stored_file){.seal = rec.seal, .closed = rec.closed, .map = rec.map,
+	                          .complete = rec.complete, .exceptions = rec.exceptions};
+	for (; store_next_block(c->store, in->ino, from, &block, &b) && block < BLOCK_LOG; from = block + 1) {
+		if (f->blocks == FILE_COUNT_MAX) {
+			f->next = block;
 			break;
 		}
-		blocks++;
-		holes += b.holes;
-		pages += b.pages;
+		f->blocks++;
+		f->holes += b.holes;
+		f->bytes += (uint64_t)b.pages * PAGE_BYTES;
 	}
-	admin_put(o, "blocks", blocks);
-	admin_put(o, "holes", holes);
-	admin_put(o, "bytes", pages * PAGE_BYTES);
-	return o;
+	return true;
 }
 
 static bool run_space(struct admin_call *call, const struct no_fields *in UNUSED, struct core_space *out)
@@ -158,20 +151,17 @@ static bool run_grow(struct admin_call *call, const struct grow_request *in, str
 	return true;
 }
 
-/* For `distcloud disk list`. A server that has a file of its own may have no name. */
-static json_t *run_place(void *ctx, const json_t *args, enum status *status)
+/* For `distcloud disk list`. */
+static bool run_place(struct admin_call *call, const struct no_fields *in UNUSED, struct place_reply *out)
 {
-	const struct config *config = &((struct core *)ctx)->server.config;
-	const char *name = "";
-	json_t *o;
+	const struct config *config = &((struct core *)call->ctx)->server.config;
 
-	(void)args, (void)status;
 	for (unsigned i = 0; i < config->servers; i++)
-		name = config->here[i].id == config->id ? config->here[i].name : name;
-	o = json_pack("{s:s, s:o}", "name", name, "directory", admin_path(config->directory));
-	if (config->data_directory[0])
-		json_object_set_new(o, "data_directory", admin_path(config->data_directory));
-	return o;
+		if (config->here[i].id == config->id)
+			out->name = config->here[i].name;
+	out->directory = config->directory;
+	out->data_directory = config->data_directory;
+	return true;
 }
 
 static bool run_scrub(struct admin_call *call, const struct no_fields *in UNUSED, struct scrub_reply *out)
@@ -198,45 +188,36 @@ static bool run_scrub_report(struct admin_call *call, const struct no_fields *in
 	return true;
 }
 
-static json_t *run_file(void *ctx, const json_t *args, enum status *status)
+static bool run_inventory(struct admin_call *call, const struct inventory_request *in,
+                          struct inventory_reply *out)
 {
-	(void)status;
-	return file_json(ctx, args);
-}
-
-static json_t *run_inventory(void *ctx, const json_t *args, enum status *status)
-{
-	struct core *c = ctx;
+	struct core *c = call->ctx;
 	const uint64_t before = session_seen(c->server.session).timeline;
-	uint8_t question[1 + 16 * INVENTORY_LOOKS_MAX];
+	const bool fits = in->bytes.len <= 1 + 16 * INVENTORY_LOOKS_MAX;
 	struct inventory_bytes answer = {0};
-	const int rc = inventory_answer(&c->inventory, admin_get_hex(args, "bytes", question, sizeof(question)),
+	const int rc = inventory_answer(&c->inventory, fits ? in->bytes : (struct span){0},
 	                                c->seen.failed ? 0 : c->seen.written.timeline, &answer);
-	json_t *o;
 
 	if (session_seen(c->server.session).timeline != before)
 		log_warn("core.restore", "the catalog is being restored: no other one is served from now on");
-	if (rc == -EEXIST)
-		o = admin_refuse(status, STATUS_EXISTS, "it has taken part in a later restore");
-	else if (rc < 0 && rc != -EAGAIN && rc != -EBUSY)
-		o = admin_refuse(status, STATUS_INVALID, err_text(rc));
-	else
-		o = rc < 0 ? json_pack("{s:b}", rc == -EBUSY ? "busy" : "again", true) : json_object();
-	if (rc == 0)
-		admin_put_hex(o, "bytes", answer.p, answer.len);
+	*out = (struct inventory_reply){.has.bytes = rc == 0, .again = rc == -EAGAIN, .busy = rc == -EBUSY};
+	if (rc == 0 && answer.len > 0)
+		out->bytes = (struct span){arena_dup(call->arena, answer.p, answer.len), (uint32_t)answer.len};
 	mem_free(answer.p);
 	server_wake(&c->server);
-	return o;
+	if (rc == -EEXIST)
+		return admin_reject(call, STATUS_EXISTS, "it has taken part in a later restore");
+	return rc >= 0 || out->again || out->busy || admin_reject(call, STATUS_INVALID, "%s", err_text(rc));
 }
 
 const struct admin_handler core_verbs[CORE_VERBS] = {
 	ADMIN_HANDLER(stats, server_run_stats),
 	ADMIN_HANDLER(space, run_space),
-	UNTYPED_HANDLER("place", run_place, 0),
+	ADMIN_HANDLER(place, run_place),
 	ADMIN_HANDLER(scrub, run_scrub),
 	ADMIN_HANDLER(scrub_report, run_scrub_report),
-	UNTYPED_HANDLER("file", run_file, 0),
-	UNTYPED_HANDLER("inventory", run_inventory, 0),
+	ADMIN_HANDLER(core_file, run_file),
+	ADMIN_HANDLER(inventory, run_inventory),
 	ADMIN_HANDLER(scrub_stop, run_scrub_stop),
 	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
 	ADMIN_HANDLER(grow, run_grow),

@@ -1,6 +1,7 @@
 /* What a core server tells `distcloud` of a file. */
 #include <criterion/criterion.h>
 
+#include "common/admin/verbs/server_files.h"
 #include "core-server/core.h"
 #include "tests/unit/store/rig.h"
 
@@ -15,31 +16,25 @@ Test(core_admin, counts_a_large_file_in_several_answers)
 	static struct core core;
 	static uint8_t page[4096];
 	uint64_t blocks = 0, bytes = 0, answers = 0;
-	enum status status = STATUS_OK;
-	json_t *args, *next = NULL;
-	const struct admin_handler *file = core_verbs;
+	const struct admin_handler *file =
+		admin_find(core_verbs, CORE_VERBS, (struct span){(const uint8_t *)"file", 4});
+	struct core_file_request request = {.ino = FILE};
 	struct rig rig;
 
-	while (strcmp(file->name, "file") != 0)
-		file++;
 	rig_init(&rig, 1, 64u << 20, &config);
 	cr_assert_eq(rig_open(&rig), 0);
 	for (uint64_t i = 0; i < BLOCKS; i++)
 		cr_assert_eq(rig_write_sync(&rig, FILE, 2 * i, 0, page, sizeof(page), i + 1), 0);
 	core.store = rig.store;
 	do {
-		json_t *answer;
+		struct core_file answer = {0};
 
-		args = json_pack("{s:i, s:O?}", "ino", FILE, "from", next);
-		answer = file->run(&core, args, &status);
-		json_decref(next);
-		next = json_incref(json_object_get(answer, "next"));
-		blocks += (uint64_t)json_integer_value(json_object_get(answer, "blocks"));
-		bytes += (uint64_t)json_integer_value(json_object_get(answer, "bytes"));
-		json_decref(answer);
-		json_decref(args);
+		cr_assert(file->answer(&(struct admin_call){.ctx = &core}, &request, &answer));
+		request.from = answer.stored.next;
+		blocks += answer.stored.blocks;
+		bytes += answer.stored.bytes;
 		answers++;
-	} while (next);
+	} while (request.from);
 	cr_assert_eq(blocks, BLOCKS);
 	cr_assert_eq(bytes, BLOCKS * sizeof(page));
 	cr_assert_gt(answers, 1);
