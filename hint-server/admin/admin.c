@@ -33,14 +33,26 @@ bool asker_owns(struct hint *h, const json_t *args, server_id_t id)
 	return !admin_asker(args) || (catalog_cert(h->catalog, id, &cert) && cert.project == admin_asker(args));
 }
 
-/* For a member, a path in another project is like one that does not exist. */
-static bool asker_sees(struct hint *h, const json_t *args, const char *path)
+bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inode *out)
 {
-	const struct span text = {(const uint8_t *)path, (uint32_t)strlen(path)};
+	struct hint *h = call->ctx;
 	uint64_t ino;
 
-	return !admin_asker(args) ||
-	       (catalog_path(h->catalog, text, &ino) == 0 && project_sees(admin_asker(args), ino));
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !project_sees(call->asker, ino) || !catalog_inode(h->catalog, ino, out))
+		return admin_reject(call, STATUS_NOT_FOUND, "%s", no_such_path);
+	return true;
+}
+
+bool admin_leader_lookup(struct admin_call *call, const char *path, struct catalog_inode *out)
+{
+	const struct hint *h = call->ctx;
+
+	if (!path)
+		return admin_reject(call, STATUS_INVALID, "no path given");
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
+	return admin_lookup(call, path, out);
 }
 
 json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status)
@@ -57,70 +69,6 @@ json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode
 	    !project_sees(admin_asker(args), ino) || !catalog_inode(h->catalog, ino, out))
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
 	return NULL;
-}
-
-#define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
-
-static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
-{
-	char bytes[PATH_SHOWN_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes));
-	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
-	unsigned entries = ENTRIES_OF_ONE;
-	char found[PATH_SHOWN_BYTES];
-	json_t *o;
-
-	if (ino && catalog_path_of(((struct hint *)ctx)->catalog, ino, found, sizeof(found), &entries) == 0)
-		path = found;
-	if (!path)
-		return ino ? admin_refuse(status, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
-		           : admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!asker_sees(ctx, args, path))
-		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	o = hint_file_json(ctx, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)});
-	if (!o)
-		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	json_object_set_new(o, "path", admin_path(path));
-	return o;
-}
-
-/* {"path"} -> hint_why_json(), with the path */
-static json_t *run_why(void *ctx, const json_t *args, enum status *status)
-{
-	char bytes[PATH_SHOWN_BYTES];
-	struct catalog_inode inode;
-	json_t *o = admin_find_path(ctx, args, &inode, status);
-
-	if (o)
-		return o;
-	o = hint_why_json(ctx, inode.fields.ino);
-	if (!o)
-		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	json_object_set_new(o, "path", admin_path(admin_get_path(args, bytes, sizeof(bytes))));
-	return o;
-}
-
-/* {"path", "accept_loss": bool} -> hint_recover_json(), with the path, and "refused": why not */
-static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
-{
-	struct hint *h = ctx;
-	char bytes[PATH_SHOWN_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes)), *why = NULL;
-	bool accept = json_is_true(json_object_get(args, "accept_loss"));
-	json_t *o;
-	uint64_t ino;
-
-	if (!path)
-		return admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
-	    !(o = hint_recover_json(h, ino, accept, &why)))
-		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	json_object_set_new(o, "path", admin_path(path));
-	if (why)
-		admin_put_text(o, "refused", why);
-	return o;
 }
 
 static bool run_rival(struct admin_call *call, const struct rival_request *in, struct no_fields *out UNUSED)
@@ -262,7 +210,7 @@ static bool run_rebalance(struct admin_call *call, const struct rebalance_reques
 
 static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(status, status_answer),
-	UNTYPED_HANDLER("file-show", run_file_show, 0),
+	ADMIN_HANDLER(file_show, file_run_show),
 	UNTYPED_HANDLER("stepdown", run_stepdown, 0),
 	UNTYPED_HANDLER("drain", run_drain, 0),
 	UNTYPED_HANDLER("site-add", run_site_add, 0),
@@ -274,7 +222,7 @@ static const struct admin_handler verbs[] = {
 	UNTYPED_HANDLER("policy", policy_run, LEVEL_QUORUMS),
 	UNTYPED_HANDLER("policy-compression", policy_run_compression, LEVEL_COMPRESSION),
 	UNTYPED_HANDLER("policy-times", policy_run_times, LEVEL_POLICY_TIMES),
-	UNTYPED_HANDLER("why", run_why, 0),
+	ADMIN_HANDLER(why, why_run),
 	UNTYPED_HANDLER("image-list", images_run, 0),
 	ADMIN_HANDLER(rival, run_rival),
 	UNTYPED_HANDLER("certs", certs_run_list, LEVEL_TLS),
@@ -286,10 +234,10 @@ static const struct admin_handler verbs[] = {
 	UNTYPED_HANDLER("project", project_run, LEVEL_PROJECTS),
 	UNTYPED_HANDLER("project-list", project_run_list, LEVEL_PROJECTS),
 	UNTYPED_HANDLER("project-show", project_run_show, LEVEL_PROJECTS),
-	UNTYPED_HANDLER("recover", run_recover, 0),
-	UNTYPED_HANDLER("durability-set", durability_run_set, LEVEL_LOCAL),
-	UNTYPED_HANDLER("durability-show", durability_run_show, LEVEL_LOCAL),
-	UNTYPED_HANDLER("durability-takeover", durability_run_takeover, LEVEL_LOCAL),
+	ADMIN_HANDLER(recover, recover_run),
+	ADMIN_HANDLER(durability_set, durability_run_set),
+	ADMIN_HANDLER(durability_show, durability_run_show),
+	ADMIN_HANDLER(durability_takeover, durability_run_takeover),
 	UNTYPED_HANDLER("trash-list", trash_run_list, LEVEL_TRASH),
 	UNTYPED_HANDLER("trash-restore", trash_run_restore, LEVEL_TRASH),
 	UNTYPED_HANDLER("trash-purge", trash_run_purge, LEVEL_TRASH),

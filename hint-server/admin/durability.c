@@ -8,13 +8,6 @@
 #define LAG_MS_DEFAULT 1000
 #define WRITTEN_NAMED_MAX 16
 
-static uint64_t number(const json_t *args, const char *key, uint64_t otherwise)
-{
-	const json_t *n = json_object_get(args, key);
-
-	return n ? (uint64_t)json_integer_value(n) : otherwise;
-}
-
 /* --- where the promise cannot be kept: each returns NULL, or a sentence for mem_free() --- */
 
 static char *wrong_shape(struct hint *h, uint64_t ino)
@@ -78,11 +71,9 @@ static bool has_access_server(struct hint *h, uint16_t site, uint64_t ino)
 	return false;
 }
 
-/* "one_machine": the sites that may store it, on only one. "no_replica": those that may not, but write. */
-static void add_shape(struct hint *h, json_t *o, uint64_t ino)
+static void add_shape(struct hint *h, struct arena *a, struct durability_stakes *o, uint64_t ino)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *one = json_array(), *none = json_array();
 	const struct map_server *machine[REPLICAS];
 
 	for (const struct map_site *s = map->site; s < map->site + map->sites; s++) {
@@ -90,100 +81,96 @@ static void add_shape(struct hint *h, json_t *o, uint64_t ino)
 			map_allows_site(map, ino, s->id) ? map_site_machines(map, s->id, machine) : 0;
 
 		if (n == 1 || (n == 0 && has_access_server(h, s->id, ino)))
-			(void)json_array_append_new(n ? one : none, admin_text(s->name));
+			LIST_APPEND(a, n ? &o->one_machine : &o->no_replica, arena_text(a, s->name));
 	}
-	(void)json_object_set_new(o, "one_machine", one);
-	(void)json_object_set_new(o, "no_replica", none);
-	admin_put(o, "data_sites", map_safety_in(map, map_project_sites(map, file_project(ino))).sites);
-	admin_put_bool(o, "goes_on", catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2);
+	o->data_sites = map_safety_in(map, map_project_sites(map, file_project(ino))).sites;
+	o->goes_on = catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2;
 }
 
-static json_t *written_json(struct hint *h, const struct catalog_inode *i, server_id_t writer)
+static void list_written(struct hint *h, struct arena *a, struct written_file_list *list,
+                         const struct catalog_inode *i, server_id_t writer)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_server s = {0};
 
 	(void)catalog_server(h->catalog, writer, &s);
-	return json_pack("{s:o, s:I, s:I, s:o, s:b}", "path", admin_path(health_path(h, i->fields.ino, path)),
-	                 "ino", (json_int_t)i->fields.ino, "writer", (json_int_t)writer, "site",
-	                 admin_text(hint_site_name(h, s.site)), "has_replica",
-	                 s.site && slots_in_site(site, s.site));
+	LIST_NEW(a, list, .path = arena_text(a, health_path(h, i->fields.ino, path)), .ino = i->fields.ino,
+	         .writer = writer, .site = arena_text(a, hint_site_name(h, s.site)),
+	         .has_replica = s.site && slots_in_site(site, s.site));
 }
 
-/* "written": some of its files that are held now. */
-static void add_written(struct hint *h, json_t *o, uint64_t top)
+static void add_written(struct hint *h, struct arena *a, struct durability_stakes *o, uint64_t top)
 {
-	json_t *list = json_array();
 	struct catalog_session s = {0};
 	struct catalog_inode i;
 	unsigned n = 0;
 
 	while (catalog_session_next(h->catalog, s.id, &s))
-		for (uint64_t ino = 0; json_array_size(list) < WRITTEN_NAMED_MAX && n++ < FILES_COUNTED_MAX &&
+		for (uint64_t ino = 0; o->written.n < WRITTEN_NAMED_MAX && n++ < FILES_COUNTED_MAX &&
 		                       catalog_lease_next(h->catalog, s.id, ino, &ino);)
 			if (file_project(ino) == file_project(top) && local_lies_in(h, ino, top) &&
 			    catalog_inode(h->catalog, ino, &i) && S_ISREG(i.fields.mode))
-				(void)json_array_append_new(list, written_json(h, &i, s.server));
-	(void)json_object_set_new(o, "written", list);
+				list_written(h, a, &o->written, &i, s.server);
 }
 
 /* --- the verbs --- */
 
-json_t *durability_run_set(void *ctx, const json_t *args, enum status *status)
+bool durability_run_set(struct admin_call *call, const struct durability_request *in,
+                        struct durability_reply *out)
 {
-	struct hint *h = ctx;
+	struct hint *h = call->ctx;
 	struct msg op = {.type = MSG_TYPE_op_durability, .op_durability.slot = 0xffff};
-	const bool local = json_is_true(json_object_get(args, "local"));
 	struct catalog_group now = {0};
-	uint64_t lag_ms, takeover_s;
 	struct catalog_inode i;
-	bool changed;
-	json_t *o;
 	char *why;
 
-	if ((o = admin_find_path(h, args, &i, status)))
-		return o;
+	if (!admin_leader_lookup(call, in->has.path ? in->path : NULL, &i))
+		return false;
 	(void)catalog_group(h->catalog, i.fields.ino, &now);
-	lag_ms = local ? MAX(number(args, "lag_ms", now.lag_ms ? now.lag_ms : LAG_MS_DEFAULT), 1u) : 0;
-	takeover_s = local ? number(args, "takeover_s", now.takeover_s) : 0;
-	if ((why = refusal(h, &i, lag_ms, takeover_s)))
-		return admin_refuse_with(status, STATUS_INVALID, why);
-	changed = lag_ms != now.lag_ms || takeover_s != now.takeover_s;
-	o = json_pack("{s:I, s:s, s:I, s:I, s:b, s:b}", "ino", (json_int_t)i.fields.ino, "durability",
-	              local ? "local" : "default", "lag_ms", (json_int_t)lag_ms, "takeover_s",
-	              (json_int_t)takeover_s, "directory", S_ISDIR(i.fields.mode), "changed", changed);
-	op.op_durability.ino = i.fields.ino;
-	op.op_durability.lag_ms = (uint32_t)lag_ms;
-	op.op_durability.takeover_s = (uint32_t)takeover_s;
-	if (!json_is_true(json_object_get(args, "confirm"))) {
-		add_shape(h, o, i.fields.ino);
-		add_written(h, o, i.fields.ino);
-	} else if (changed) {
+	if (in->local) {
+		out->lag_ms = in->has.lag_ms ? MAX(in->lag_ms, 1u) : now.lag_ms ? now.lag_ms : LAG_MS_DEFAULT;
+		out->takeover_s = in->has.takeover_s ? in->takeover_s : now.takeover_s;
+	}
+	if ((why = refusal(h, &i, out->lag_ms, out->takeover_s)))
+		return admin_reject(call, STATUS_INVALID, "%s", arena_take_text(call->arena, why));
+	out->ino = op.op_durability.ino = i.fields.ino;
+	out->durability = in->local ? DURABILITY_LOCAL : DURABILITY_DEFAULT;
+	out->directory = S_ISDIR(i.fields.mode);
+	out->changed = out->lag_ms != now.lag_ms || out->takeover_s != now.takeover_s;
+	op.op_durability.lag_ms = (uint32_t)out->lag_ms;
+	op.op_durability.takeover_s = (uint32_t)out->takeover_s;
+	if (!in->confirm) {
+		out->has.stakes = true;
+		add_shape(h, call->arena, &out->stakes, i.fields.ino);
+		add_written(h, call->arena, &out->stakes, i.fields.ino);
+	} else if (out->changed) {
 		order_propose(h, &op);
 	}
-	return o;
+	return true;
 }
 
-json_t *durability_run_takeover(void *ctx, const json_t *args, enum status *status)
+bool durability_run_takeover(struct admin_call *call, const struct takeover_request *in,
+                             struct takeover_reply *out)
 {
-	struct hint *h = ctx;
-	const uint64_t group = number(args, "ino", 0);
+	struct hint *h = call->ctx;
 	struct catalog_group g;
 	struct msg op;
 	int files;
 
 	if (!hint_knows_sessions(h))
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (catalog_group(h->catalog, group, &g) && g.taken_index > number(args, "after", UINT64_MAX))
-		return json_pack("{s:I}", "files", (json_int_t)g.taken_files);
-	files = takeovers_prepare(h, group, 0, &op);
+		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_group(h->catalog, in->ino, &g) && g.taken_index > in->after) {
+		FIELD_SET(out, files, g.taken_files);
+		return true;
+	}
+	files = takeovers_prepare(h, in->ino, 0, &op);
 	if (files > 0)
 		order_propose(h, &op);
 	mem_free((void *)(uintptr_t)op.op_takeover.files.p);
-	if (files == -EAGAIN)
-		return json_pack("{s:b}", "again", true);
 	if (files == 0)
-		return admin_refuse(status, STATUS_NOT_FOUND, "none of its files waits for its home any more");
-	return json_pack("{s:i}", "files", files);
+		return admin_reject(call, STATUS_NOT_FOUND, "none of its files waits for its home any more");
+	out->again = files == -EAGAIN;
+	out->files = out->again ? 0 : (uint64_t)files;
+	return true;
 }

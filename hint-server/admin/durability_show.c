@@ -1,9 +1,7 @@
-/* What the leader says of the groups with local durability, and of their files. distcloud(8) lists the keys. */
+/* What the leader says of the groups with local durability, and of their files. */
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/path.h"
-
-#include <stdio.h>
 
 #define GROUPS_PER_ANSWER 64
 #define FILES_NAMED_MAX 32        /* of one group */
@@ -21,24 +19,15 @@ bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top)
 	return true;
 }
 
-static json_t *servers_json(const struct log_finding *found)
-{
-	json_t *list = json_array();
-
-	for (unsigned k = 0; k < REPLICAS && found->server[k]; k++)
-		(void)json_array_append_new(list, json_integer(found->server[k]));
-	return list;
-}
-
 /* --- one group --- */
 
-static json_t *named(struct hint *h, uint64_t ino, unsigned *entries)
+static const char *path_of(struct hint *h, struct arena *a, uint64_t ino, unsigned *entries)
 {
 	char path[HEALTH_PATH_BYTES];
 
 	if (catalog_path_of(h->catalog, ino, path, sizeof(path), entries) != 0)
-		snprintf(path, sizeof(path), "inode %" PRIu64, ino);
-	return json_pack("{s:o, s:I}", "path", admin_path(path), "ino", (json_int_t)ino);
+		return arena_printf(a, "inode %" PRIu64, ino);
+	return arena_text(a, path);
 }
 
 static enum intent_state shown_state(enum log_state state)
@@ -48,7 +37,8 @@ static enum intent_state shown_state(enum log_state state)
 	return state == LOG_RECOVERABLE ? INTENT_RECOVERABLE : INTENT_WAITS;
 }
 
-static json_t *log_json(struct hint *h, const struct catalog_log *log, unsigned *entries)
+static struct logged_file describe_log(struct hint *h, struct arena *a, const struct catalog_log *log,
+                                       unsigned *entries)
 {
 	static const enum intent_cause causes[] = {
 		[LOG_HOME_SILENT] = INTENT_CAUSE_SILENT,
@@ -57,69 +47,56 @@ static json_t *log_json(struct hint *h, const struct catalog_log *log, unsigned 
 	};
 	const struct log_finding found = takeovers_find(h, log);
 	const struct sess *writer = found.state == LOG_IN_USE ? local_writer(h, log) : NULL;
-	json_t *o = named(h, log->ino, entries);
+	struct logged_file o = {.path = path_of(h, a, log->ino, entries), .ino = log->ino,
+	                        .home = arena_text(a, hint_site_name(h, log->site)),
+	                        .state = log->home ? shown_state(found.state) : INTENT_TAKEN_OVER,
+	                        .writer.id = writer ? writer->server : 0, .cause = causes[found.state]};
 
-	admin_put_text(o, "home", hint_site_name(h, log->site));
-	admin_put_text(o, "state", intent_state_name(log->home ? shown_state(found.state) : INTENT_TAKEN_OVER));
-	(void)json_object_set_new(o, "servers", servers_json(&found));
-	if (writer)
-		admin_put(o, "writer", writer->server);
-	if (found.state >= LOG_HOME_SILENT)
-		admin_put_text(o, "cause", intent_cause_name(causes[found.state]));
+	for (unsigned k = 0; k < REPLICAS && found.server[k]; k++)
+		numbers_append(a, &o.servers, found.server[k]);
 	if (found.state == LOG_HOME_SILENT)
-		admin_put(o, "silent_ms", (uint64_t)(found.silent / NSEC_MSEC));
+		FIELD_SET(&o, silent_ms, (uint64_t)(found.silent / NSEC_MSEC));
 	return o;
 }
 
-static json_t *takeover_json(struct hint *h, const struct catalog_group *g)
+static struct group_setting setting_of(struct hint *h, struct arena *a, const struct catalog_group *g,
+                                       unsigned *entries)
 {
-	json_t *o = json_object();
+	struct group_setting o = {.path = path_of(h, a, g->ino, entries), .ino = g->ino,
+	                          .durability = g->lag_ms ? DURABILITY_LOCAL : DURABILITY_DEFAULT,
+	                          .lag_ms = g->lag_ms, .bound_ms = g->bound_ms, .takeover_s = g->takeover_s};
 
-	admin_put(o, "index", g->taken_index);
-	admin_put(o, "time_ms", g->taken_wall / NSEC_MSEC);
-	admin_put_text(o, "home", hint_site_name(h, g->taken_site));
-	admin_put(o, "files", g->taken_files);
-	admin_put(o, "bound_ms", g->taken_bound_ms);
-	admin_put_bool(o, "timed", g->taken_timed);
-	return o;
-}
-
-static json_t *setting_json(struct hint *h, const struct catalog_group *g, unsigned *entries)
-{
-	json_t *o = named(h, g->ino, entries);
-
-	admin_put_text(o, "durability", g->lag_ms ? "local" : "default");
-	admin_put(o, "lag_ms", g->lag_ms);
-	admin_put(o, "bound_ms", g->bound_ms);
-	admin_put(o, "takeover_s", g->takeover_s);
 	if (g->taken_index)
-		(void)json_object_set_new(o, "last_takeover", takeover_json(h, g));
+		o.last_takeover = (struct last_takeover){
+			.index = g->taken_index, .time_ms = g->taken_wall / NSEC_MSEC,
+			.home = arena_text(a, hint_site_name(h, g->taken_site)), .files = g->taken_files,
+			.bound_ms = g->taken_bound_ms, .timed = g->taken_timed};
 	return o;
 }
 
 /* Files that wait come first, and are named even if others have used up the list. */
-static json_t *group_json(struct hint *h, const struct catalog_group *g, unsigned *entries)
+static void add_group(struct admin_call *call, struct groups_reply *out, const struct catalog_group *g,
+                      unsigned *entries)
 {
-	json_t *o = setting_json(h, g, entries), *files = json_array();
-	unsigned logs = 0, waiting = 0, behind_ms = 0;
+	struct hint *h = call->ctx;
+	struct arena *a = call->arena;
+	struct durability_group *o = LIST_NEW(a, &out->groups, .setting = setting_of(h, a, g, entries));
+	struct logged_file_list others = {0};
 	struct catalog_log log = {0};
 
-	for (; catalog_log_next(h->catalog, g->ino, log.ino, &log); logs++) {
+	for (; catalog_log_next(h->catalog, g->ino, log.ino, &log); o->logs++) {
 		const enum log_state state = takeovers_find(h, &log).state;
 		const struct sess *writer = state == LOG_IN_USE ? local_writer(h, &log) : NULL;
 
 		if (writer && writer->stats.behind_group == g->ino)
-			behind_ms = MAX(behind_ms, writer->stats.behind_ms);
-		if (state >= LOG_HOME_SILENT && waiting++ < FILES_NAMED_MAX)
-			(void)json_array_insert_new(files, waiting - 1, log_json(h, &log, entries));
-		else if (json_array_size(files) < FILES_NAMED_MAX)
-			(void)json_array_append_new(files, log_json(h, &log, entries));
+			o->behind_ms = MAX(o->behind_ms, writer->stats.behind_ms);
+		if (state >= LOG_HOME_SILENT && o->waiting++ < FILES_NAMED_MAX)
+			*LIST_NEW(a, &o->files, 0) = describe_log(h, a, &log, entries);
+		else if (o->files.n + others.n < FILES_NAMED_MAX)
+			*LIST_NEW(a, &others, 0) = describe_log(h, a, &log, entries);
 	}
-	admin_put(o, "logs", logs);
-	admin_put(o, "waiting", waiting);
-	admin_put(o, "behind_ms", behind_ms);
-	(void)json_object_set_new(o, "files", files);
-	return o;
+	FOR_EACH_IN(file, &others)
+		LIST_APPEND(a, &o->files, file);
 }
 
 /* A log stays in the group for which it was listed. False: the inode is in none. */
@@ -133,61 +110,62 @@ static bool group_of(struct hint *h, uint64_t ino, struct catalog_group *out)
 	return true;
 }
 
-void durability_add_file(struct hint *h, json_t *o, uint64_t ino)
+struct file_group durability_of_file(struct hint *h, struct arena *a, uint64_t ino)
 {
 	unsigned entries = ENTRIES_LOOKED_AT;
 	struct catalog_group g;
 	struct catalog_log log;
-	json_t *group;
+	struct file_group o = {0};
 
 	if (!catalog_settings(h->catalog) || (!group_of(h, ino, &g) && !catalog_group(h->catalog, ino, &g)))
-		return;
-	group = setting_json(h, &g, &entries);
+		return o;
+	o.setting = setting_of(h, a, &g, &entries);
 	if (catalog_log(h->catalog, ino, &log))
-		(void)json_object_set_new(group, "log", log_json(h, &log, &entries));
-	(void)json_object_set_new(o, "group", group);
+		o.log = describe_log(h, a, &log, &entries);
+	return o;
 }
 
 /* --- the list --- */
 
 /* The directory of a group may be gone while a file that was in it still has its log. */
-static void add_removed_groups(struct hint *h, const json_t *args, uint64_t top, json_t *list,
+static void add_removed_groups(struct admin_call *call, uint64_t top, struct groups_reply *out,
                                unsigned *entries)
 {
+	struct hint *h = call->ctx;
 	struct catalog_log log = {0}, first;
 	struct catalog_group g;
 
 	while (catalog_any_log_next(h->catalog, log.ino, &log)) {
-		if (catalog_group(h->catalog, log.group, &g) || !project_sees(admin_asker(args), log.group) ||
+		if (catalog_group(h->catalog, log.group, &g) || !project_sees(call->asker, log.group) ||
 		    !catalog_log_next(h->catalog, log.group, 0, &first) || first.ino != log.ino ||
 		    !local_lies_in(h, log.ino, top))
 			continue;
 		g = local_group(h, log.group);
-		(void)json_array_append_new(list, group_json(h, &g, entries));
+		add_group(call, out, &g, entries);
 	}
 }
 
-json_t *durability_run_show(void *ctx, const json_t *args, enum status *status)
+bool durability_run_show(struct admin_call *call, const struct groups_request *in, struct groups_reply *out)
 {
-	struct hint *h = ctx;
-	struct catalog_group g = {.ino = (uint64_t)json_integer_value(json_object_get(args, "after"))}, above;
+	struct hint *h = call->ctx;
+	struct catalog_group g = {.ino = in->after}, above;
 	struct catalog_inode top = {.fields.ino = FILE_ROOT};
 	unsigned entries = ENTRIES_LOOKED_AT;
-	json_t *o, *list;
 
 	if (!hint_knows_sessions(h))
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (json_object_get(args, "path") && (o = admin_find_path(h, args, &top, status)))
-		return o;
-	list = json_array();
+		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (in->has.path && !admin_leader_lookup(call, in->path, &top))
+		return false;
 	if (!g.ino && group_of(h, top.fields.ino, &above) && above.ino != top.fields.ino)
-		(void)json_array_append_new(list, group_json(h, &above, &entries));
+		add_group(call, out, &above, &entries);
 	while (catalog_group_next(h->catalog, g.ino, &g)) {
-		if (project_sees(admin_asker(args), g.ino) && local_lies_in(h, g.ino, top.fields.ino))
-			(void)json_array_append_new(list, group_json(h, &g, &entries));
-		if (json_array_size(list) == GROUPS_PER_ANSWER)
-			return json_pack("{s:o, s:I}", "groups", list, "next", (json_int_t)g.ino);
+		if (project_sees(call->asker, g.ino) && local_lies_in(h, g.ino, top.fields.ino))
+			add_group(call, out, &g, &entries);
+		if (out->groups.n == GROUPS_PER_ANSWER) {
+			out->next = g.ino;
+			return true;
+		}
 	}
-	add_removed_groups(h, args, top.fields.ino, list, &entries);
-	return json_pack("{s:o}", "groups", list);
+	add_removed_groups(call, top.fields.ino, out, &entries);
+	return true;
 }

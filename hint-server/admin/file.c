@@ -1,4 +1,4 @@
-/* What `distcloud file show` prints of one file, as JSON. Complete only on the leader. */
+/* What `distcloud file show` prints of one file. Complete only on the leader. */
 #include "common/server/admin.h"
 #include "common/wire/snapshot.h"
 #include "hint-server/admin/private.h"
@@ -7,10 +7,11 @@
 #include <sys/stat.h>
 
 #define STALE_RUNS_SHOWN_MAX 1000u
+#define PATH_SHOWN_BYTES 4096
+#define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
 
-static void add_state(json_t *root, const struct catalog_inode *i)
+static void add_state(struct arena *a, struct text_list *list, const struct catalog_inode *i)
 {
-	json_t *list = json_array();
 	const struct {
 		bool is;
 		const char *name;
@@ -27,60 +28,45 @@ static void add_state(json_t *root, const struct catalog_inode *i)
 
 	for (size_t k = 0; k < ARRAY_LEN(states); k++)
 		if (states[k].is)
-			(void)json_array_append_new(list, json_string(states[k].name));
-	(void)json_object_set_new(root, "state", list);
+			LIST_APPEND(a, list, states[k].name);
 }
 
-static void add_stale_runs(struct hint *h, json_t *root, const struct catalog_inode *i)
+static void add_stale_runs(struct hint *h, struct arena *a, struct regular_file *o,
+                           const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	json_t *list = json_array(), *servers = json_array();
 	struct stale_map stale;
-	struct stale_run run;
 
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
-	for (unsigned n = 0; n < stale.n && n < STALE_RUNS_SHOWN_MAX; n++) {
-		run = stale.runs[n];
-		for (unsigned k = 0; k < REPLICAS; k++) {
-			json_t *o;
-
-			if (!(run.mask >> k & 1))
-				continue;
-			o = json_object();
-			admin_put(o, "first", run.first);
-			admin_put(o, "last", run.last);
-			admin_put_text(o, "site", hint_site_name(h, site[k]));
-			(void)json_array_append_new(list, o);
-		}
-	}
+	for (unsigned n = 0; n < stale.n && n < STALE_RUNS_SHOWN_MAX; n++)
+		for (unsigned k = 0; k < REPLICAS; k++)
+			if (stale.runs[n].mask >> k & 1)
+				LIST_NEW(a, &o->stale_runs, .site = arena_text(a, hint_site_name(h, site[k])),
+				         .first = stale.runs[n].first, .last = stale.runs[n].last);
 	for (unsigned k = 0; k < stale.servers_n; k++)
-		(void)json_array_append_new(servers, json_integer(stale.servers[k]));
+		numbers_append(a, &o->stale_servers, stale.servers[k]);
 	stale_fini(&stale);
-	(void)json_object_set_new(root, "stale_runs", list);
-	(void)json_object_set_new(root, "stale_servers", servers);
 }
 
-void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i)
+struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const struct catalog_inode *i)
 {
-	json_t *list = json_array(), *alone = json_array();
 	struct catalog_layout file = {0};
+	struct quorum_report o = {0};
 
 	(void)catalog_layout(h->catalog, i, &file);
 	FOR_EACH_SLOT_SET(slots, file.quorums) {
-		json_t *quorum = json_array();
+		struct replica_set *quorum = LIST_NEW(a, &o.sets, 0);
 
 		for (unsigned k = 0; k < REPLICAS; k++)
 			if (slots >> k & 1)
-				(void)json_array_append_new(quorum, json_integer(k));
-		(void)json_array_append_new(list, quorum);
+				numbers_append(a, &quorum->replicas, k);
 	}
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (slots_first_in_site(file.site, k) &&
 		    quorums_depend_on(file.quorums, file.site, file.site[k]))
-			(void)json_array_append_new(alone, json_string(hint_site_name(h, file.site[k])));
-	(void)json_object_set_new(root, "quorums", list);
-	(void)json_object_set_new(root, "alone", alone);
+			LIST_APPEND(a, &o.alone, arena_text(a, hint_site_name(h, file.site[k])));
+	return o;
 }
 
 /* True if the replica that moved here last is still incomplete. */
@@ -100,52 +86,52 @@ static bool is_moving(struct hint *h, const struct catalog_inode *i)
 	return moving;
 }
 
-static void add_data(struct hint *h, json_t *root, const struct catalog_inode *i)
+static struct regular_file describe_data(struct hint *h, struct arena *a, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	struct regular_file o = {.home = arena_text(a, hint_site_name(h, site[0])), .epoch = i->fields.epoch,
+	                         .block_bytes = (uint64_t)1 << i->fields.block_shift, .map = i->fields.map,
+	                         .quorums = file_quorum_report(h, a, i), .moving = is_moving(h, i)};
 	struct catalog_session s = {0};
-	json_t *sites = json_array();
 	uint64_t accepted;
 
 	for (unsigned k = 0; k < REPLICAS && site[k]; k++)
-		(void)json_array_append_new(sites, json_string(hint_site_name(h, site[k])));
-	(void)json_object_set_new(root, "sites", sites);
-	admin_put_text(root, "home", hint_site_name(h, site[0]));
-	admin_put(root, "block_bytes", (uint64_t)1 << i->fields.block_shift);
-	admin_put(root, "epoch", i->fields.epoch);
+		LIST_APPEND(a, &o.sites, arena_text(a, hint_site_name(h, site[k])));
 	if (catalog_accepted(h->catalog, i->fields.ino, &accepted))
-		admin_put(root, "loss_accepted_in_epoch", accepted);
-	admin_put(root, "map", i->fields.map);
+		FIELD_SET(&o, loss_accepted_in_epoch, accepted);
 	if (i->holder)
 		(void)catalog_session(h->catalog, i->holder, &s);
-	admin_put(root, "holder", s.server);
-	add_stale_runs(h, root, i);
-	file_add_quorums(h, root, i);
-	admin_put_bool(root, "moving", is_moving(h, i));
+	o.holder = s.server;
+	add_stale_runs(h, a, &o, i);
+	return o;
 }
 
-static const char *type_name(uint32_t mode)
+static enum file_type type_of(uint32_t mode)
 {
-	return S_ISDIR(mode) ? "directory" : S_ISREG(mode) ? "file" : S_ISLNK(mode) ? "symlink"
-	     : "special";
+	return S_ISDIR(mode) ? FILE_TYPE_DIRECTORY : S_ISREG(mode) ? FILE_TYPE_REGULAR
+	     : S_ISLNK(mode) ? FILE_TYPE_SYMLINK : FILE_TYPE_SPECIAL;
 }
 
-json_t *hint_file_json(struct hint *h, struct span path)
+bool file_run_show(struct admin_call *call, const struct file_request *in, struct file_reply *out)
 {
+	struct hint *h = call->ctx;
+	const char *path = in->has.path ? in->path : NULL;
+	unsigned entries = ENTRIES_OF_ONE;
+	char found[PATH_SHOWN_BYTES];
 	struct catalog_inode i;
-	json_t *root;
-	uint64_t ino;
 
-	if (catalog_path(h->catalog, path, &ino) || !catalog_inode(h->catalog, ino, &i))
-		return NULL;
-	root = json_object();
-	admin_put(root, "ino", ino);
-	admin_put_text(root, "type", type_name(i.fields.mode));
-	admin_put(root, "size", i.fields.size);
-	admin_put(root, "nlink", i.fields.nlink);
-	add_state(root, &i);
+	if (in->ino && catalog_path_of(h->catalog, in->ino, found, sizeof(found), &entries) == 0)
+		path = arena_text(call->arena, found);
+	if (!path)
+		return in->ino ? admin_reject(call, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
+		               : admin_reject(call, STATUS_INVALID, "no path given");
+	if (!admin_lookup(call, path, &i))
+		return false;
+	*out = (struct file_reply){.ino = i.fields.ino, .type = type_of(i.fields.mode), .size = i.fields.size,
+	                           .nlink = i.fields.nlink, .path = path,
+	                           .group = durability_of_file(h, call->arena, i.fields.ino)};
+	add_state(call->arena, &out->state, &i);
 	if (S_ISREG(i.fields.mode))
-		add_data(h, root, &i);
-	durability_add_file(h, root, ino);
-	return root;
+		out->data = describe_data(h, call->arena, &i);
+	return true;
 }

@@ -76,7 +76,10 @@ static void add_durability(struct hint *h, json_t *row, const struct catalog_ino
 		(void)json_array_append_new(sites, admin_text(hint_site_name(h, site[k])));
 	admin_put_text(row, "home", hint_site_name(h, site[0]));
 	(void)json_object_set_new(row, "sites", sites);
-	file_add_quorums(h, row, i);
+	LOCAL_ARENA(a);
+	const struct quorum_report quorums = file_quorum_report(h, &a, i);
+
+	(void)json_object_update_new(row, TO_JSON(quorum_report, &quorums));
 	(void)json_object_del(row, "quorums");
 }
 

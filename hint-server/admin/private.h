@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/admin/verbs/cluster.h"
+#include "common/admin/verbs/why.h"
 #include "common/server/admin.h"
 #include "hint-server/health/health.h"
 
@@ -12,6 +13,10 @@ void order_propose(struct hint *h, const struct msg *op);
 void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
 /* True if an administrator asks, or a member of the project that this server or command belongs to. */
 bool asker_owns(struct hint *h, const json_t *args, server_id_t id);
+/* Finds the inode, or rejects the call. For a member, a path in another project does not exist. */
+bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
+/* The same for verbs that only the leader answers. `path` is NULL if the request has none. */
+bool admin_leader_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
 /* The inode of the verb's "path". Returns NULL, or the refusal. */
 json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status);
 json_t *admin_refuse_with(enum status *status, enum status s, char *text); /* takes over `text` */
@@ -50,22 +55,17 @@ json_t *drill_run(void *ctx, const json_t *args, enum status *status);
 json_t *drill_run_reports(void *ctx, const json_t *args, enum status *status); /* -> {"reports"} */
 
 /* --- durability.c, durability_show.c --- */
-/* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they
- * are to change -> the setting, and "changed". Without "confirm" it only adds what is at stake. */
-json_t *durability_run_set(void *ctx, const json_t *args, enum status *status);
-/* "durability-takeover": {"ino": the group, "after": the "index" of its last takeover} -> {"files"}, or
- * {"again": true} while the writer's session is being ended. A repeated order does nothing. */
-json_t *durability_run_takeover(void *ctx, const json_t *args, enum status *status);
-/* "durability-show": {"path", "after"}, both optional -> {"groups", "next": the next "after", if any} */
-json_t *durability_run_show(void *ctx, const json_t *args, enum status *status);
-void durability_add_file(struct hint *h, json_t *o, uint64_t ino); /* "group" with its "log", if it has them */
+durability_set_handler durability_run_set;
+durability_takeover_handler durability_run_takeover;
+durability_show_handler durability_run_show;
+struct file_group durability_of_file(struct hint *h, struct arena *a, uint64_t ino); /* empty: it is in none */
 bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
 
-/* --- file.c --- */
-
-/* Adds "quorums", each as the numbers of its replicas, and "alone": the sites that the file depends on
- * alone. */
-void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i);
+/* --- file.c, recover.c, why.c --- */
+file_show_handler file_run_show;
+recover_handler recover_run;
+why_handler why_run;
+struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const struct catalog_inode *i);
 
 /* --- notify.c --- */
 /* The verb "notify" -> {"mail": [address], "after_s", "told": {mark: its age in ms}, "test": the id of a recent

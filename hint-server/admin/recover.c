@@ -7,15 +7,9 @@
 
 #define RANGES_SHOWN_MAX 64
 #define DEPENDENTS_NAMED_MAX 64
+#define CONDITIONS (LEFT_AWAY + 1)
 
-enum left {
-	LEFT_WHOLE, /* all its servers can be reached, with their disks */
-	LEFT_EMPTY, /* all can be reached, some with a new disk */
-	LEFT_AWAY,  /* some cannot be reached */
-};
-static const char *const left_names[] = {"whole", "new disk", "out of reach"};
-
-static enum left judge(struct hint *h, const struct map *map, uint16_t site, bool empty)
+static enum replica_condition judge(struct hint *h, const struct map *map, uint16_t site, bool empty)
 {
 	struct catalog_server s;
 	bool any = false;
@@ -32,36 +26,21 @@ static enum left judge(struct hint *h, const struct map *map, uint16_t site, boo
 	return !any ? LEFT_AWAY : empty ? LEFT_EMPTY : LEFT_WHOLE;
 }
 
-static void servers_of(json_t *o, const struct map *map, uint16_t site)
+static void add_older(struct arena *a, struct file_loss *o, const struct stale_map *stale, unsigned whole)
 {
-	json_t *list = json_array();
-
-	for (unsigned i = 0; i < map->servers; i++)
-		if (map->server[i].site == site)
-			(void)json_array_append_new(list, json_integer(map->server[i].id));
-	(void)json_object_set_new(o, "servers", list);
-}
-
-static void add_older(json_t *o, const struct stale_map *stale, unsigned whole)
-{
-	json_t *list = json_array(), *range;
 	struct stale_run run;
 	uint64_t at = 0;
 
-	while (json_array_size(list) < RANGES_SHOWN_MAX && loss_next_older(stale, whole, &at, &run)) {
-		range = json_object();
-		admin_put(range, "first", run.first);
-		admin_put(range, "last", run.last);
-		(void)json_array_append_new(list, range);
-	}
-	(void)json_object_set_new(o, "older", list);
+	o->has.older = true;
+	while (o->older.n < RANGES_SHOWN_MAX && loss_next_older(stale, whole, &at, &run))
+		LIST_NEW(a, &o->older, .first = run.first, .last = run.last);
 }
 
 static const char two_are_whole[] = "two of its replicas are whole and in reach: nothing of it is lost";
 static const char all_in_reach[] = "what is in reach of it has every confirmed write: nothing of it is lost";
 
 /* Why the operator's order is refused; NULL: it is not. */
-static const char *refusal(const unsigned n[3], bool two)
+static const char *refusal(const unsigned n[CONDITIONS], bool two)
 {
 	if (n[LEFT_WHOLE] >= 2)
 		return two_are_whole;
@@ -96,22 +75,21 @@ static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i
 	left = slots_left((struct map_layout){file.map, file.site}, is_gone,
 	                  &(struct new_disks){h, i->fields.ino, stale});
 	if (left & slot_set(0))
-		return refusal((unsigned[3]){0}, true);
+		return refusal((unsigned[CONDITIONS]){0}, true);
 	if (slot_sets_meet(left, file.quorums))
 		return all_in_reach;
 	return NULL;
 }
 
-static const char *report(struct hint *h, json_t *o, const struct catalog_inode *i)
+static const char *report(struct hint *h, struct arena *a, struct file_loss *o, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	json_t *list = json_array();
-	unsigned empty, whole = 0, n[3] = {0};
+	unsigned empty, whole = 0, n[CONDITIONS] = {0};
 	struct stale_map stale;
 	struct map *map;
 	const char *why;
 
-	(void)json_object_set_new(o, "replicas", list);
+	o->has.replicas = true;
 	if (catalog_map_get(h->catalog, i->fields.map, &map) < 0)
 		return "the map that it is placed by is unknown";
 	stale_init(&stale);
@@ -121,18 +99,18 @@ static const char *report(struct hint *h, json_t *o, const struct catalog_inode 
 		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
 			empty |= slots_in_site(site, map->server[k].site);
 	for (unsigned k = 0; k < REPLICAS && site[k]; k++) {
-		enum left left = judge(h, map, site[k], empty >> k & 1);
-		json_t *r = json_object();
+		enum replica_condition left = judge(h, map, site[k], empty >> k & 1);
+		struct recover_replica *r = LIST_NEW(a, &o->replicas, .state = left);
 
 		n[left]++;
 		whole |= left == LEFT_WHOLE ? 1u << k : 0;
-		admin_put_text(r, "site", hint_site_name(h, site[k]));
-		admin_put_text(r, "state", left_names[left]);
-		servers_of(r, map, site[k]);
-		(void)json_array_append_new(list, r);
+		r->site = arena_text(a, hint_site_name(h, site[k]));
+		for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+			if (s->site == site[k])
+				numbers_append(a, &r->servers, s->id);
 	}
 	map_free(map);
-	add_older(o, &stale, whole);
+	add_older(a, o, &stale, whole);
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS && (i->quorums || !sites_distinct(site)))
 		why = refusal_by_list(h, i, &stale);
 	else
@@ -157,26 +135,20 @@ static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *wh
 }
 
 /* The snapshots and clones that read from it. */
-static void add_dependents(struct hint *h, json_t *o, uint64_t origin)
+static void add_dependents(struct hint *h, struct arena *a, struct file_dependents *o, uint64_t origin)
 {
-	json_t *named = json_array();
 	char path[HEALTH_PATH_BYTES];
-	unsigned all = 0, damaged = 0;
 	struct catalog_inode i;
 	uint64_t ino = 0;
 
-	for (; all < FILES_COUNTED_MAX && catalog_user_next(h->catalog, origin, ino, &ino); all++)
-		if (catalog_inode(h->catalog, ino, &i) && i.damaged && damaged++ < DEPENDENTS_NAMED_MAX)
-			(void)json_array_append_new(named, admin_path(health_path(h, ino, path)));
-	if (all > 0)
-		(void)json_object_set_new(o, "dependents", json_pack("{s:i, s:i, s:O}", "total", (int)all,
-		                                                     "damaged", (int)damaged, "paths", named));
-	json_decref(named);
+	for (; o->total < FILES_COUNTED_MAX && catalog_user_next(h->catalog, origin, ino, &ino); o->total++)
+		if (catalog_inode(h->catalog, ino, &i) && i.damaged && o->damaged++ < DEPENDENTS_NAMED_MAX)
+			LIST_NEW(a, &o->paths, .path = arena_text(a, health_path(h, ino, path)));
 }
 
 /* A deleted origin has no path, so its snapshots and clones stand for it. 0: none of them has a loss to
  * accept. */
-static uint64_t lost_origin(struct hint *h, uint64_t ino)
+static uint64_t lost_origin(struct hint *h, struct arena *a, uint64_t ino)
 {
 	const struct msg q = {.type = MSG_TYPE_q_base, .q_base.ino = ino};
 	struct catalog_reply reply = {0};
@@ -188,54 +160,45 @@ static uint64_t lost_origin(struct hint *h, uint64_t ino)
 	    base_decode(reply.m.r_base.base, &b) < 0)
 		b.layers = 0;
 	catalog_reply_fini(&reply);
-	for (const struct layer *l = b.layer; l < b.layer + b.layers && !lost; l++) {
-		json_t *unshown = json_object();
-
+	for (const struct layer *l = b.layer; l < b.layer + b.layers && !lost; l++)
 		if (catalog_inode(h->catalog, l->origin, &i) && i.fields.nlink == 0 &&
-		    (i.damaged || !report(h, unshown, &i)))
+		    (i.damaged || !report(h, a, &(struct file_loss){0}, &i)))
 			lost = l->origin;
-		json_decref(unshown);
-	}
 	return lost;
 }
 
-json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)
+/* Fills in the reply but for its path, and returns the refusal or NULL. */
+static const char *recover(struct hint *h, struct arena *a, uint64_t ino, bool accept,
+                           struct recover_reply *out)
 {
 	struct msg op = {.type = MSG_TYPE_op_accept};
+	struct file_loss *o = &out->loss;
 	struct catalog_inode i;
 	uint64_t epoch, origin;
-	json_t *o;
+	const char *why;
 
-	*why = NULL;
+	*out = (struct recover_reply){.ino = ino};
 	if (!catalog_inode(h->catalog, ino, &i))
-		return NULL;
-	o = json_object();
-	admin_put(o, "ino", ino);
-	if (i.fields.site0 == 0) {
-		*why = "it is no regular file: all of it is in the catalog";
-		return o;
-	}
-	admin_put(o, "block_bytes", (uint64_t)1 << i.fields.block_shift);
-	admin_put(o, "size", i.fields.size);
-	admin_put_bool(o, "unclean", i.unclean || i.recovering || loss_holder_gone(h, &i));
+		return "no such file";
+	if (i.fields.site0 == 0)
+		return "it is no regular file: all of it is in the catalog";
+	*o = (struct file_loss){.block_bytes = (uint64_t)1 << i.fields.block_shift, .size = i.fields.size,
+	                        .unclean = i.unclean || i.recovering || loss_holder_gone(h, &i),
+	                        .has_origin = i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE),
+	                        .group = durability_of_file(h, a, ino), .damaged = i.damaged};
 	if (catalog_accepted(h->catalog, ino, &epoch))
-		admin_put(o, "accepted_in_epoch", epoch);
+		FIELD_SET(o, accepted_in_epoch, epoch);
 	if (i.fields.sharing & SHARING_SNAPSHOT)
-		*why = "it is a snapshot, whose data is in the replicas of its origin: ask about that file";
+		why = "it is a snapshot, whose data is in the replicas of its origin: ask about that file";
 	else
-		*why = refusal_with_log(h, ino, report(h, o, &i));
-	admin_put_bool(o, "has_origin", i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE));
-	add_dependents(h, o, ino);
-	durability_add_file(h, o, ino);
-	admin_put_bool(o, "damaged", i.damaged);
+		why = refusal_with_log(h, ino, report(h, a, o, &i));
+	add_dependents(h, a, &o->dependents, ino);
 	if (i.damaged)
-		*why = NULL;
-	if (*why && i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE) && (origin = lost_origin(h, ino))) {
-		json_decref(o);
-		return hint_recover_json(h, origin, accept, why);
-	}
-	if (!accept || *why)
-		return o;
+		why = NULL;
+	if (why && o->has_origin && (origin = lost_origin(h, a, ino)))
+		return recover(h, a, origin, accept, out);
+	if (!accept || why)
+		return why;
 	op.op_accept.slot = 0xffff;
 	op.op_accept.ino = ino;
 	order_propose(h, &op);
@@ -243,5 +206,23 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 		sess_end(h, sess_find(h, i.holder)); /* or the file would wait until somebody needs it */
 	else
 		lease_ask_back(h, ino, i.holder);
-	return o;
+	return NULL;
+}
+
+const char *hint_accept_loss(struct hint *h, uint64_t ino)
+{
+	LOCAL_ARENA(a);
+
+	return recover(h, &a, ino, true, &(struct recover_reply){0});
+}
+
+bool recover_run(struct admin_call *call, const struct recover_request *in, struct recover_reply *out)
+{
+	struct catalog_inode i;
+
+	if (!admin_leader_lookup(call, in->has.path ? in->path : NULL, &i))
+		return false;
+	out->refused = recover(call->ctx, call->arena, i.fields.ino, in->accept_loss, out);
+	out->path = in->path;
+	return true;
 }

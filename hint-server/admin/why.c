@@ -1,5 +1,4 @@
 /* What `distcloud why` asks about one file: what keeps others from using it. */
-#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/snapshot.h"
 #include "hint-server/admin/private.h"
@@ -10,39 +9,24 @@
 
 /* --- its replicas --- */
 
-static json_t *server_json(struct hint *h, const struct catalog_server *s)
-{
-	json_t *o = json_object();
-
-	admin_put(o, "id", s->id);
-	admin_put_text(o, "state", server_state_name(hint_server_state(h, s)));
-	return o;
-}
-
 /* Replica k: its site, the core servers that may have its blocks, and whether any of it is stale. */
-static json_t *replica_json(struct hint *h, const struct map *map, const struct stale_map *stale, unsigned k,
-                            uint16_t site)
+static void describe_replica(struct hint *h, struct arena *a, struct why_replica *o, const struct map *map,
+                             const struct stale_map *stale, unsigned k, uint16_t site)
 {
-	json_t *o = json_object(), *servers = json_array();
 	struct catalog_server s;
-	bool lags = false;
 
+	o->site = arena_text(a, hint_site_name(h, site));
 	for (unsigned i = 0; i < map->servers; i++)
 		if (map->server[i].site == site && catalog_server(h->catalog, map->server[i].id, &s))
-			(void)json_array_append_new(servers, server_json(h, &s));
+			LIST_NEW(a, &o->servers, .id = s.id, .state = hint_server_state(h, &s));
 	for (unsigned n = 0; n < stale->n; n++)
-		lags |= stale->runs[n].mask >> k & 1;
-	admin_put_text(o, "site", hint_site_name(h, site));
-	admin_put_bool(o, "stale", lags);
-	(void)json_object_set_new(o, "servers", servers);
-	return o;
+		o->stale |= stale->runs[n].mask >> k & 1;
 }
 
-static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *i)
+static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), file_project(i->fields.ino));
-	json_t *list = json_array();
 	struct stale_map stale;
 	struct map *map;
 
@@ -50,123 +34,101 @@ static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	if (catalog_map_get(h->catalog, i->fields.map, &map) == 0) {
 		for (unsigned k = 0; k < REPLICAS && site[k]; k++)
-			(void)json_array_append_new(list, replica_json(h, map, &stale, k, site[k]));
+			describe_replica(h, a, LIST_NEW(a, &o->replicas, 0), map, &stale, k, site[k]);
 		map_free(map);
 	}
 	stale_fini(&stale);
-	(void)json_object_set_new(o, "replicas", list);
-	file_add_quorums(h, o, i);
-	admin_put_bool(o, "goes_on",
-	               catalog_policy(h->catalog).go_on && sites_with_cores(catalog_map(h->catalog)) == 2);
-	admin_put_bool(o, "crowded",
-	               map_safety_in(catalog_map(h->catalog), allowed).sites >= REPLICAS &&
-	               !sites_distinct(site));
+	o->has.replicas = true;
+	FIELD_SET(o, quorums, file_quorum_report(h, a, i));
+	FIELD_SET(o, goes_on,
+	          catalog_policy(h->catalog).go_on && sites_with_cores(catalog_map(h->catalog)) == 2);
+	FIELD_SET(o, crowded,
+	          map_safety_in(catalog_map(h->catalog), allowed).sites >= REPLICAS && !sites_distinct(site));
 }
 
 /* --- who has it, or had it --- */
 
-static void add_server(struct hint *h, json_t *o, const char *key, server_id_t id)
+/* An unknown server is empty, and so left out of the reply. */
+static struct why_server server_of(struct hint *h, struct arena *a, server_id_t id)
 {
 	struct catalog_server s;
-	json_t *server;
 
 	if (id == 0 || !catalog_server(h->catalog, id, &s))
-		return;
-	server = server_json(h, &s);
-	admin_put_text(server, "site", hint_site_name(h, s.site));
-	(void)json_object_set_new(o, key, server);
+		return (struct why_server){0};
+	return (struct why_server){.id = s.id, .state = hint_server_state(h, &s),
+	                           .where = {arena_text(a, hint_site_name(h, s.site)), .has.site = true}};
 }
 
-static void add_lease(struct hint *h, json_t *o, const struct catalog_inode *i)
+static void add_lease(struct hint *h, struct arena *a, struct why_reply *o, const struct catalog_inode *i)
 {
 	struct ilease *il;
 
 	if (i->holder)
-		add_server(h, o, "holder", catalog_server_of(h->catalog, i->holder));
+		o->holder = server_of(h, a, catalog_server_of(h->catalog, i->holder));
 	if (i->unclean && i->lost_by) {
-		add_server(h, o, "lost_by", catalog_server_of(h->catalog, i->lost_by));
-		admin_put(o, "recovered_in_ms", (uint64_t)(reclaim_grace_left(h, i->lost_by) / NSEC_MSEC));
+		o->lost_by = server_of(h, a, catalog_server_of(h->catalog, i->lost_by));
+		FIELD_SET(o, recovered_in_ms, (uint64_t)(reclaim_grace_left(h, i->lost_by) / NSEC_MSEC));
 	}
-	add_server(h, o, "taken_by", i->taken_by);
+	o->taken_by = server_of(h, a, i->taken_by);
 	il = lease_find(h, i->fields.ino);
 	if (il && i->holder && il->ex_from == i->holder)
-		admin_put(o, "asked_back_ms", (uint64_t)((hint_now(h) - il->ex_at) / NSEC_MSEC));
+		FIELD_SET(o, asked_back_ms, (uint64_t)((hint_now(h) - il->ex_at) / NSEC_MSEC));
 }
 
 #define LOCKS_SHOWN_MAX 16
 
-/* "locks": a limited number of them; "locks_total" */
-static void add_locks(struct hint *h, json_t *o, uint64_t ino)
+static void add_locks(struct hint *h, struct arena *a, struct why_reply *o)
 {
-	struct catalog_lock *all = mem_new_array(CATALOG_LOCKS_PER_FILE_MAX, sizeof(*all));
-	unsigned n = catalog_locks(h->catalog, ino, all, CATALOG_LOCKS_PER_FILE_MAX);
-	json_t *list = json_array();
+	struct catalog_lock *all = arena_alloc(a, CATALOG_LOCKS_PER_FILE_MAX * sizeof(*all));
 
-	for (unsigned i = 0; i < MIN(n, LOCKS_SHOWN_MAX); i++) {
-		const struct catalog_lock *l = &all[i];
-		json_t *lock = json_object();
-
-		add_server(h, lock, "holder", catalog_server_of(h->catalog, l->session));
-		admin_put_bool(lock, "write", l->type == F_WRLCK);
-		admin_put_text(lock, "kind", l->flavour == LOCK_FLOCK ? "flock"
-		                             : l->flavour == LOCK_TURN ? "turn"
-		                                                       : "fcntl");
-		admin_put(lock, "start", l->start);
-		admin_put(lock, "end", MIN(l->end, (uint64_t)INT64_MAX));
-		admin_put(lock, "pid", l->pid & LOCK_PID_CLAIMABLE ? 0 : l->pid);
-		(void)json_array_append_new(list, lock);
-	}
-	(void)json_object_set_new(o, "locks", list);
-	admin_put(o, "locks_total", n);
-	mem_free(all);
+	o->locks_total = catalog_locks(h->catalog, o->ino, all, CATALOG_LOCKS_PER_FILE_MAX);
+	for (const struct catalog_lock *l = all; l < all + MIN(o->locks_total, LOCKS_SHOWN_MAX); l++)
+		LIST_NEW(a, &o->locks, .holder = server_of(h, a, catalog_server_of(h->catalog, l->session)),
+		         .kind = l->flavour == LOCK_FLOCK ? WHY_LOCK_FLOCK
+		                 : l->flavour == LOCK_TURN ? WHY_LOCK_TURN : WHY_LOCK_FCNTL,
+		         .write = l->type == F_WRLCK, .pid = l->pid & LOCK_PID_CLAIMABLE ? 0 : l->pid,
+		         .start = l->start, .end = MIN(l->end, (uint64_t)INT64_MAX));
 }
 
 /* --- its project --- */
 
 /* Only the quota that concerns it: a directory is where files are made. */
-static void add_project(struct hint *h, json_t *o, const struct catalog_inode *i)
+static void add_project(struct hint *h, struct arena *a, struct why_project *o, const struct catalog_inode *i)
 {
 	struct project_activity activity;
 	struct catalog_project p;
 	struct project_usage u;
-	json_t *project;
 
 	if (!file_project(i->fields.ino) || !catalog_project(h->catalog, file_project(i->fields.ino), &p))
 		return;
 	catalog_usage(h->catalog, p.number, &u);
 	shares_activity(h, p.number, &activity);
-	project = json_object();
-	admin_put_text(project, "name", p.name);
-	admin_put(project, "bytes", u.pages * PAGE_BYTES);
-	admin_put(project, "quota_bytes", p.quota_pages * PAGE_BYTES);
+	o->name = arena_text(a, p.name);
+	o->bytes = u.pages * PAGE_BYTES;
+	o->quota_bytes = p.quota_pages * PAGE_BYTES;
 	if (S_ISDIR(i->fields.mode)) {
-		admin_put(project, "files", u.files);
-		admin_put(project, "files_max", p.files_max);
+		FIELD_SET(o, files, u.files);
+		FIELD_SET(o, files_max, p.files_max);
 	}
-	admin_put(project, "throttled_permille", p.iops || p.rate ? activity.throttled_permille : 0);
-	(void)json_object_set_new(o, "project", project);
+	o->throttled_permille = p.iops || p.rate ? activity.throttled_permille : 0;
 }
 
-json_t *hint_why_json(struct hint *h, uint64_t ino)
+bool why_run(struct admin_call *call, const struct path_request *in, struct why_reply *out)
 {
+	struct hint *h = call->ctx;
 	struct catalog_inode i;
-	json_t *o;
 
-	if (!catalog_inode(h->catalog, ino, &i))
-		return NULL;
-	o = json_object();
-	admin_put(o, "ino", ino);
-	admin_put(o, "epoch", i.fields.epoch);
-	admin_put_bool(o, "snapshot", i.fields.sharing & SHARING_SNAPSHOT);
-	admin_put_bool(o, "unclean", i.unclean);
-	admin_put_bool(o, "damaged", i.damaged);
-	admin_put_bool(o, "rollback_interrupted", health_rollback_interrupted(h, ino));
-	admin_put_bool(o, "lost_two_disks", hint_file_lost(h, &i));
+	if (!admin_leader_lookup(call, in->has.path ? in->path : NULL, &i))
+		return false;
+	*out = (struct why_reply){.path = in->path, .ino = i.fields.ino, .epoch = i.fields.epoch,
+	                          .snapshot = i.fields.sharing & SHARING_SNAPSHOT, .unclean = i.unclean,
+	                          .damaged = i.damaged, .lost_two_disks = hint_file_lost(h, &i),
+	                          .rollback_interrupted = health_rollback_interrupted(h, i.fields.ino),
+	                          .group = durability_of_file(h, call->arena, i.fields.ino)};
 	if (i.fields.site0 != 0)
-		add_replicas(h, o, &i);
-	add_lease(h, o, &i);
-	add_locks(h, o, ino);
-	add_project(h, o, &i);
-	durability_add_file(h, o, ino);
-	return o;
+		add_replicas(h, call->arena, out, &i);
+	add_lease(h, call->arena, out, &i);
+	add_locks(h, call->arena, out);
+	add_project(h, call->arena, &out->project, &i);
+	return true;
 }

@@ -192,22 +192,6 @@ json_t *hint_status_json(struct hint *h);
  * them. It is `partial` if hint_status_json() might name a problem that this does not.
  * NULL unless this server leads and knows the state of all sessions. */
 struct cluster_status *hint_brief_status(struct hint *h, struct arena *a);
-/* `file show`; NULL: no such file. {"ino", "type", "size", "state": [text], "block_bytes",
- *  "map", "home": site name, "sites": [names], "holder": server id or 0, "epoch", "stale_runs":
- *  [{"first", "last", "site"}]}; size as the catalog knows it: of a file that is held, as of when its lease
- *  was taken. What only files have is left out of directories and the like. */
-json_t *hint_file_json(struct hint *h, struct span path);
-/* `why`: what stands in the way of those who use the inode; NULL: there is none. {"ino", "epoch",
- * "unclean": bool,  "replicas": [{"site", "stale": bool, "servers": [{"id", "state" as in the status}]}],
- * of files only;  "holder": {"id", "state", "site"} of the exclusive lease, "asked_back_ms": since it is
- * recalled,  "lost_by": the same of who had it when its session ended, "recovered_in_ms": in the
- * background, at the latest,  "taken_by": of who was granted something last}; what does not apply is
- * absent. */
-json_t *hint_why_json(struct hint *h, uint64_t ino);
-/* What is left of a file, and with `accept` the operator's word that whatever else there was may be missing: on
- * the leader. In *why the reason for which that is not taken, or would not be; NULL: it is, a moment later. A
- * new object: {"ino", "size", "block_bytes", "unclean": something may have been written since it was given back
- * last, "replicas": [{"site", "state": "whole"|"new disk"|"out of reach", "servers": [id]}], "older":
- * [{"first", "last"}] blocks whose newest version only replicas that are not whole have, "accepted_in_epoch":
- * absent if never, 0 while it is to be recovered so}. NULL: no such file. */
-json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why);
+/* On the leader: the operator's word that what is left of a file is all there is. Returns why that is refused,
+ * or NULL if it is accepted a moment later. */
+const char *hint_accept_loss(struct hint *h, uint64_t ino);

@@ -73,7 +73,7 @@ static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 		world_fail(&c->w, "P12: file %u is reported as damaged, and reading it gives %d", f, cl->rc);
 	if (c->hist.file[f].gone)
 		return;
-	json_decref(hint_recover_json(voter(c)->hint, c->hist.file[f].ino, true, &refused));
+	refused = hint_accept_loss(voter(c)->hint, c->hist.file[f].ino);
 	node_after(voter(c));
 	stage_expect(c, !refused, "P12: the gaps of a damaged file can be accepted");
 	stage_wait(c, 200 * NSEC_MSEC);

@@ -364,11 +364,9 @@ void scenario_absent(struct cluster *c)
 static void accept_loss(struct cluster *c, uint32_t file)
 {
 	struct node *leader = stage_leader(c);
-	const char *why = "no leader";
-	json_t *o = leader ? hint_recover_json(leader->hint, c->hist.file[file].ino, true, &why) : NULL;
+	const char *why = leader ? hint_accept_loss(leader->hint, c->hist.file[file].ino) : "no leader";
 
-	stage_expect(c, o && !why, why ? why : "no such file");
-	json_decref(o);
+	stage_expect(c, !why, why ? why : "the loss is accepted");
 	if (leader)
 		node_after(leader);
 }

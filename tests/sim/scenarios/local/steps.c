@@ -272,7 +272,7 @@ void give_up_rotten_logs(struct cluster *c)
 	for (uint32_t file = 0; leader && rotted && file < VM_FILES; file++) {
 		if (!catalog_log(hint_catalog(leader->hint), vm_ino(file), &log) || log.home)
 			continue;
-		json_decref(hint_recover_json(leader->hint, vm_ino(file), true, &refused));
+		refused = hint_accept_loss(leader->hint, vm_ino(file));
 		node_after(leader);
 		if (refused)
 			continue;

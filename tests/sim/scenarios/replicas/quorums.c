@@ -257,9 +257,8 @@ static void burn_room_1(struct cluster *c)
 static void accept_and_see_it_end(struct cluster *c, struct client *b)
 {
 	struct node *leader = stage_need_leader(c);
-	const char *why = NULL;
+	const char *why = hint_accept_loss(leader->hint, c->hist.file[1].ino);
 
-	json_decref(hint_recover_json(leader->hint, c->hist.file[1].ino, true, &why));
 	node_after(leader);
 	stage_expect(c, !why, "the loss is accepted");
 	stage_wait(c, 100 * NSEC_MSEC);

@@ -184,9 +184,8 @@ void scenario_s13(struct cluster *c)
 static void accept_loss(struct cluster *c, uint64_t ino)
 {
 	struct node *leader = stage_need_leader(c);
-	const char *why = NULL;
 
-	json_decref(hint_recover_json(leader->hint, ino, true, &why));
+	(void)hint_accept_loss(leader->hint, ino);
 	node_after(leader);
 	stage_wait(c, NSEC_SEC);
 }
