@@ -1,21 +1,24 @@
-/* Local durability in words, for its own commands and for others. A group and a log are as the leader tells
- * them (hint-server/admin/durability_show.c). */
+/* What the commands about files share: their paths, and local durability in words. */
 #pragma once
 
 #include "cli/commands/commands.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/files.h"
 
-/* --- durability_print.c; a char * is for mem_free() --- */
-char *durability_setting(const json_t *group);
-char *durability_log_state(const json_t *log);
-char *durability_choices(const json_t *group, const json_t *log); /* for a log that waits, with their costs */
-char *durability_last_takeover(const json_t *group);              /* NULL: there was none */
-void durability_print_group(const json_t *group);
-void durability_print_file(const json_t *group);    /* the "group" of one file; NULL: it is in none */
+/* --- file.c --- */
+const char *file_path_argument(const char *given); /* its path in the datastore, in ctl_arena() */
+
+/* --- durability_print.c; texts are in ctl_arena() --- */
+const char *durability_setting(const struct group_setting *group, bool has_logs);
+const char *durability_log_state(const struct logged_file *log);
+/* For a log that waits, with their costs. */
+const char *durability_choices(const struct group_setting *group, const struct logged_file *log);
+void durability_print_group(const struct durability_group *group);
+void durability_print_file(const struct file_group *group);
 /* Nothing unless there is a group or a log. */
 void durability_print_status(const struct cluster_status *status);
 
 /* --- durability_show.c --- */
-/* The group that has this path, and those below it; `given` NULL: all. NULL: the reason is printed. */
-json_t *durability_groups(struct ctl *c, const char *given);
-/* Asks the leader about a path of the command line, which it adds to `args`. NULL: the reason is printed. */
-json_t *durability_ask(struct ctl *c, const char *verb, const char *given, json_t *args);
+/* The group that has this path, and those below it; `given` NULL: all. False: the reason is printed. */
+bool durability_groups(struct ctl *c, const char *given, struct durability_group_list *out);
+struct durability_group *durability_find(const struct durability_group_list *groups, uint64_t ino);

@@ -1,204 +1,171 @@
 #include "cli/commands/durability.h"
 
-#include "common/base/mem.h"
-
 #include <stdio.h>
 
 /* --- sentences --- */
 
-char *durability_setting(const json_t *group)
+const char *durability_setting(const struct group_setting *group, bool has_logs)
 {
-	const char *lag = lag_text(ctl_number(group, "lag_ms"));
-
-	if (!ctl_is(group, "durability", "local"))
-		return mem_printf("%s", ctl_number(group, "logs") || json_object_get(group, "log")
-		                                ? "default, once its intent logs are gone" : "default");
-	if (!ctl_number(group, "takeover_s"))
-		return mem_printf("local, with a lag of at most %s, and a takeover only by command", lag);
-	return mem_printf("local, with a lag of at most %s, and a takeover after %" PRIu64 " s", lag,
-	                  ctl_number(group, "takeover_s"));
+	if (group->durability != DURABILITY_LOCAL)
+		return has_logs ? "default, once its intent logs are gone" : "default";
+	return arena_printf(ctl_arena(), "local, with a lag of at most %s, and a takeover %s",
+	                    lag_text(group->lag_ms),
+	                    group->takeover_s
+	                            ? arena_printf(ctl_arena(), "after %" PRIu64 " s", group->takeover_s)
+	                            : "only by command");
 }
 
 /* "core server 21", or "core servers 21 and 22" */
-static const char *home_servers(const json_t *log)
+static const char *home_servers(const struct logged_file *log)
 {
-	const json_t *servers = json_object_get(log, "servers"), *id;
-	const size_t n = json_array_size(servers);
-	static char text[96];
-	size_t i;
+	const char *text = log->servers.n == 1 ? "core server" : "core servers";
 
-	snprintf(text, sizeof(text), "core server%s", n == 1 ? "" : "s");
-	json_array_foreach(servers, i, id)
-		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s %" JSON_INTEGER_FORMAT,
-		         i ? " and" : "", json_integer_value(id));
+	for (size_t i = 0; i < log->servers.n; i++)
+		text = arena_printf(ctl_arena(), "%s%s %" PRIu64, text, i ? " and" : "", log->servers.at[i]);
 	return text;
 }
 
-char *durability_log_state(const json_t *log)
+const char *durability_log_state(const struct logged_file *log)
 {
-	const char *home = ctl_text(log, "home"), *servers = home_servers(log);
-	const size_t disks = json_array_size(json_object_get(log, "servers"));
+	const char *home = log->home, *servers = home_servers(log);
+	struct arena *a = ctl_arena();
 
-	if (intent_state_of(log) == INTENT_IN_USE)
-		return mem_printf("access server %" PRIu64 " has its commits confirmed on %s in %s (%s)",
-		                  ctl_number(log, "writer"), disks == 1 ? "one disk" : "two disks", home,
-		                  servers);
-	if (intent_state_of(log) == INTENT_TAKEN_OVER)
-		return mem_printf("taken over from %s; it is recovered when it is opened, or in the background",
-		                  home);
-	if (intent_state_of(log) != INTENT_WAITS)
-		return mem_printf(
-			"its writer is gone, and its last commits may be only on %s in %s: reading it "
-			"recovers them",
-			servers, home);
-	if (intent_cause_of(log) == INTENT_CAUSE_SILENT)
-		return mem_printf("it waits for %s in %s, silent for %" PRIu64
-		                  " s: its last commits may be only there",
-		                  servers, home, ctl_number(log, "silent_ms") / 1000);
-	return mem_printf(
-		"it waits for a takeover: its last commits may have been only on %s in %s, where %s", servers,
-		home,
-		intent_cause_of(log) == INTENT_CAUSE_NEW_DISK ? "the disk is new"
-		                                              : "its intent log has a bad page");
+	if (log->state == INTENT_IN_USE)
+		return arena_printf(a, "access server %" PRIu32 " has its commits confirmed on %s in %s (%s)",
+		                    log->writer.id, log->servers.n == 1 ? "one disk" : "two disks", home,
+		                    servers);
+	if (log->state == INTENT_TAKEN_OVER)
+		return arena_printf(
+			a, "taken over from %s; it is recovered when it is opened, or in the background", home);
+	if (log->state != INTENT_WAITS)
+		return arena_printf(a, "its writer is gone, and its last commits may be only on %s in %s: "
+		                       "reading it recovers them", servers, home);
+	if (log->cause == INTENT_CAUSE_SILENT)
+		return arena_printf(a, "it waits for %s in %s, silent for %" PRIu64 " s: its last commits may "
+		                       "be only there", servers, home, log->silent_ms / 1000);
+	return arena_printf(
+		a, "it waits for a takeover: its last commits may have been only on %s in %s, where %s",
+		servers, home,
+		log->cause == INTENT_CAUSE_NEW_DISK ? "the disk is new" : "its intent log has a bad page");
 }
 
-char *durability_choices(const json_t *group, const json_t *log)
+const char *durability_choices(const struct group_setting *group, const struct logged_file *log)
 {
-	const bool silent = intent_cause_of(log) == INTENT_CAUSE_SILENT;
+	const bool silent = log->cause == INTENT_CAUSE_SILENT;
 	char timed[96] = "";
 
-	if (silent && ctl_number(group, "takeover_s"))
+	if (silent && group->takeover_s)
 		snprintf(timed, sizeof(timed),
 		         "; after %" PRIu64 " s of silence an open for writing does that too",
-		         ctl_number(group, "takeover_s"));
-	return mem_printf("%s%s%srun distcloud durability takeover PATH, which gives up at most the last %s of "
-	                  "commits%s", silent ? "bring " : "", silent ? home_servers(log) : "",
-	                  silent ? " back, which loses nothing; or " : "",
-	                  lag_text(ctl_number(group, "bound_ms")), timed);
+		         group->takeover_s);
+	return arena_printf(ctl_arena(),
+	                    "%s%s%srun distcloud durability takeover PATH, which gives up at most the last %s "
+	                    "of commits%s", silent ? "bring " : "", silent ? home_servers(log) : "",
+	                    silent ? " back, which loses nothing; or " : "", lag_text(group->bound_ms), timed);
 }
 
-char *durability_last_takeover(const json_t *group)
+static const char *obstacle_text(const char *name)
 {
-	const json_t *last = json_object_get(group, "last_takeover");
-	const char *when = date_text(DATE_SECOND, ctl_number(last, "time_ms"));
-	const uint64_t files = ctl_number(last, "files");
-
-	if (!last)
-		return NULL;
-	return mem_printf("%s, from %s, %s: %" PRIu64 " %s may have lost up to %s of commits", when,
-	                  ctl_text(last, "home"),
-	                  json_is_true(json_object_get(last, "timed")) ? "by its timer" : "by command", files,
-	                  files == 1 ? "file" : "files", lag_text(ctl_number(last, "bound_ms")));
-}
-
-static const char *obstacle_text(const json_t *file)
-{
-	static const char *const texts[][2] = {
-		{"no-replica", "it has no replica in its writer's site"},
-		{"not-needed", "its writer's site confirms alone anyway"},
-		{"home-stale", "a replica in its writer's site is down or lags"},
-		{"no-space", "there is no space for its intent log"},
-		{"too-many", "too many files of the group have an intent log"},
-		{"grows", "its size changed, or its times were set; preallocate it"},
-		{"bulk", "too much was written since the flush before"},
-		{"other-file", "another file of the group was using its intent log"},
-		{"slow-link", "the other sites do not keep up"},
-	};
-
-	for (unsigned i = 0; i < ARRAY_LEN(texts); i++)
-		if (ctl_is(file, "obstacle", texts[i][0]))
-			return texts[i][1];
-	return ctl_text(file, "obstacle");
+	switch (flush_obstacle_named(name)) {
+	case OBSTACLE_NO_REPLICA: return "it has no replica in its writer's site";
+	case OBSTACLE_NOT_NEEDED: return "its writer's site confirms alone anyway";
+	case OBSTACLE_HOME_STALE: return "a replica in its writer's site is down or lags";
+	case OBSTACLE_NO_SPACE: return "there is no space for its intent log";
+	case OBSTACLE_TOO_MANY: return "too many files of the group have an intent log";
+	case OBSTACLE_GROWS: return "its size changed, or its times were set; preallocate it";
+	case OBSTACLE_BULK: return "too much was written since the flush before";
+	case OBSTACLE_OTHER_FILE: return "another file of the group was using its intent log";
+	case OBSTACLE_SLOW_LINK: return "the other sites do not keep up";
+	case OBSTACLE_UNKNOWN: break;
+	}
+	return name;
 }
 
 /* --- lines --- */
 
-/* Takes over `text`; NULL: no line. */
-static void print_line(const char *label, char *text)
+static void print_setting(const struct group_setting *group, bool has_logs)
 {
-	if (text)
-		printf("%-16s%s\n", label, text);
-	mem_free(text);
+	printf("group:          %s\n", group->path);
+	printf("durability:     %s\n", durability_setting(group, has_logs));
 }
 
-static void print_member(const json_t *file, char *state)
+static void print_obstacle(const struct writer_report *writer)
 {
-	print_line("file:", mem_printf("%s: %s", ctl_text(file, "path"), state));
-	if (*ctl_text(file, "obstacle"))
-		print_line("", mem_printf("its last flush waited for another site: %s", obstacle_text(file)));
-	mem_free(state);
+	if (*writer->obstacle)
+		printf("%16sits last flush waited for another site: %s\n", "", obstacle_text(writer->obstacle));
 }
 
-void durability_print_group(const json_t *group)
+static void print_last_takeover(const struct group_setting *group)
 {
-	const json_t *files = json_object_get(group, "files"), *file;
-	const uint64_t logs = ctl_number(group, "logs");
+	const struct last_takeover *last = &group->last_takeover;
+
+	if (group->has.last_takeover)
+		printf("last takeover:  %s, from %s, %s: %" PRIu64 " %s may have lost up to %s of commits\n",
+		       date_text(DATE_SECOND, last->time_ms), last->home,
+		       last->timed ? "by its timer" : "by command", last->files,
+		       last->files == 1 ? "file" : "files", lag_text(last->bound_ms));
+}
+
+void durability_print_group(const struct durability_group *group)
+{
 	bool all_in_use = true;
-	size_t i;
 
-	print_line("group:", mem_printf("%s", ctl_text(group, "path")));
-	print_line("durability:", durability_setting(group));
-	json_array_foreach(files, i, file) {
-		all_in_use &= intent_state_of(file) == INTENT_IN_USE;
-		print_member(file, durability_log_state(file));
+	print_setting(&group->setting, group->logs > 0);
+	FOR_EACH_IN(file, &group->files) {
+		all_in_use &= file->state == INTENT_IN_USE;
+		printf("file:           %s: %s\n", file->path, durability_log_state(file));
+		print_obstacle(&file->writer);
 	}
-	if (logs > i)
-		print_line("file:", mem_printf("and %" PRIu64 " more with an intent log", logs - i));
-	json_array_foreach(json_object_get(group, "unlogged"), i, file)
-		print_member(file, mem_printf("access server %" PRIu64 " writes it without an intent log%s",
-		                              ctl_number(file, "writer"),
-		                              *ctl_text(file, "obstacle") ? "" : " so far"));
-	if (ctl_number(group, "behind_ms"))
-		print_line("other sites:",
-		           mem_printf("%s behind", lag_text(ctl_number(group, "behind_ms"))));
-	else if (all_in_use && !json_object_get(group, "unheard"))
-		print_line("other sites:", mem_printf("they have every commit"));
+	if (group->logs > group->files.n)
+		printf("file:           and %" PRIu64 " more with an intent log\n",
+		       group->logs - group->files.n);
+	FOR_EACH_IN(file, &group->unlogged) {
+		printf("file:           %s: access server %" PRIu32 " writes it without an intent log%s\n",
+		       file->path, file->writer.id, *file->writer.obstacle ? "" : " so far");
+		print_obstacle(&file->writer);
+	}
+	if (group->behind_ms)
+		printf("other sites:    %s behind\n", lag_text(group->behind_ms));
+	else if (all_in_use && !group->unheard)
+		printf("other sites:    they have every commit\n");
 	else if (all_in_use)
-		print_line("other sites:",
-		           mem_printf("not known, since access server %" PRIu64 " does not answer",
-		                      ctl_number(group, "unheard")));
-	if (ctl_number(group, "waiting"))
-		print_line("to do:", durability_choices(group, json_array_get(files, 0)));
-	print_line("last takeover:", durability_last_takeover(group));
+		printf("other sites:    not known, since access server %" PRIu32 " does not answer\n",
+		       group->unheard);
+	if (group->waiting && group->files.n > 0)
+		printf("to do:          %s\n", durability_choices(&group->setting, group->files.at[0]));
+	print_last_takeover(&group->setting);
 }
 
-void durability_print_file(const json_t *group)
+void durability_print_file(const struct file_group *group)
 {
-	const json_t *log = json_object_get(group, "log");
-
-	if (!group)
-		return;
-	print_line("group:", mem_printf("%s", ctl_text(group, "path")));
-	print_line("durability:", durability_setting(group));
-	if (log)
-		print_line("intent log:", durability_log_state(log));
-	if (intent_state_of(log) == INTENT_WAITS)
-		print_line("to do:", durability_choices(group, log));
-	print_line("last takeover:", durability_last_takeover(group));
+	print_setting(&group->setting, group->has.log);
+	if (group->has.log)
+		printf("intent log:     %s\n", durability_log_state(&group->log));
+	if (group->log.state == INTENT_WAITS)
+		printf("to do:          %s\n", durability_choices(&group->setting, &group->log));
+	print_last_takeover(&group->setting);
 }
 
 void durability_print_status(const struct cluster_status *status)
 {
-	const json_t *d = status_section(status, "durability"), *group;
-	const uint64_t groups = status->local_groups, logs = ctl_number(d, "logs");
+	const struct status_durability *d = &status->durability;
+	const uint64_t groups = d->groups, logs = d->logs;
 	uint64_t in_use = 0;
-	size_t i;
 
 	if (groups == 0 && logs == 0)
 		return;
 	printf("local:    %" PRIu64 " %s local durability, and %" PRIu64 " %s an intent log", groups,
 	       groups == 1 ? "group has" : "groups have", logs, logs == 1 ? "file" : "files");
-	FOR_EACH_IN(home, &status->homes)
+	FOR_EACH_IN(home, &d->homes)
 		in_use += home->in_use;
 	if (in_use > 0)
-		printf("; the other sites are %s behind", lag_text(status->local_behind_ms));
-	if (logs > in_use + status->local_waiting)
-		printf("; %" PRIu64 " to recover", logs - in_use - status->local_waiting);
+		printf("; the other sites are %s behind", lag_text(d->behind_ms));
+	if (logs > in_use + d->waiting_files)
+		printf("; %" PRIu64 " to recover", logs - in_use - d->waiting_files);
 	putchar('\n');
-	json_array_foreach(json_object_get(d, "waiting"), i, group)
-		printf("local:    %s waits for its home %s, or for a takeover\n", ctl_text(group, "path"),
-		       ctl_text(group, "home"));
-	if (ctl_number(d, "waiting_groups") > i)
+	FOR_EACH_IN(group, &d->waiting)
+		printf("local:    %s waits for its home %s, or for a takeover\n", group->path, group->home);
+	if (d->waiting_groups > d->waiting.n)
 		printf("local:    so do %" PRIu64 " more: see distcloud durability show\n",
-		       ctl_number(d, "waiting_groups") - i);
+		       d->waiting_groups - d->waiting.n);
 }

@@ -2,8 +2,7 @@
 #include "cli/commands/durability.h"
 
 #include "common/admin/limits.h"
-#include "common/base/mem.h"
-#include "common/server/admin.h"
+#include "common/admin/verbs/server_files.h"
 
 #include <stdio.h>
 
@@ -44,46 +43,47 @@ static const char *check(const struct ctl *c)
 	return NULL;
 }
 
-static json_t *arguments(const struct ctl *c)
+static struct durability_request arguments(const struct ctl *c, const char *given)
 {
 	const char *lag = ctl_value(c, &option_lag), *takeover = ctl_value(c, &option_takeover);
-	json_t *args = json_pack("{s:b}", "local", is_local(c));
+	struct durability_request args = {.local = is_local(c)};
 
+	FIELD_SET(&args, path, file_path_argument(given));
 	if (lag)
-		admin_put(args, "lag_ms", (uint64_t)(duration(lag, NSEC_NEVER) / NSEC_MSEC));
+		FIELD_SET(&args, lag_ms, (uint64_t)(duration(lag, NSEC_NEVER) / NSEC_MSEC));
 	if (takeover)
-		admin_put(args, "takeover_s", (uint64_t)(duration(takeover, NSEC_NEVER) / NSEC_SEC));
+		FIELD_SET(&args, takeover_s, (uint64_t)(duration(takeover, NSEC_NEVER) / NSEC_SEC));
 	return args;
 }
 
 /* --- what is at stake --- */
 
-static void say_sites(FILE *out, const char *before, const json_t *sites, const char *behind)
+static void say_sites(FILE *out, const char *before, const struct text_list *sites, const char *behind)
 {
-	const size_t n = json_array_size(sites);
+	const size_t n = sites->n;
 
 	for (size_t i = 0; i < n; i++)
 		fprintf(out, "%s%s%s", i == 0 ? before : i + 1 < n ? ", " : " and ",
-		        json_string_value(json_array_get(sites, i)), i + 1 < n ? "" : behind);
+		        sites->at[i], i + 1 < n ? "" : behind);
 }
 
-static void say_stakes(FILE *out, const char *given, const json_t *plan)
+static void say_stakes(FILE *out, const char *given, const struct durability_reply *plan)
 {
-	const uint64_t takeover_s = ctl_number(plan, "takeover_s");
+	const uint64_t takeover_s = plan->takeover_s;
 
 	fprintf(out, "With local durability, fsync %s %s returns when the writer's own site has the data.\n",
-	        json_is_true(json_object_get(plan, "directory")) ? "below" : "of", ctl_shown(given));
+	        plan->directory ? "below" : "of", ctl_shown(given));
 	fprintf(out, "- If that site is lost, a takeover gives up its last commits, %s of them at most, and "
-	        "leaves the files as a power cut could have.\n", lag_text(ctl_number(plan, "lag_ms")));
+	        "leaves the files as a power cut could have.\n", lag_text(plan->lag_ms));
 	fprintf(out,
 	        "- A commit is at first on %s: losing that together with the writer costs as much as "
 	        "losing the site.\n",
-	        ctl_number(plan, "data_sites") == REPLICAS
+	        plan->stakes.data_sites == REPLICAS
 	                ? "one disk"
 	                : "one disk, or on two if the file has two replicas there");
-	say_sites(out, "- In ", json_object_get(plan, "one_machine"),
+	say_sites(out, "- In ", &plan->stakes.one_machine,
 	          " one machine has all the site's data, so losing that machine is losing the site.\n");
-	if (json_is_true(json_object_get(plan, "goes_on")))
+	if (plan->stakes.goes_on)
 		fputs("- What a site writes while it goes on alone has no such bound: see distcloud policy "
 		      "show.\n",
 		      out);
@@ -101,161 +101,143 @@ static void say_stakes(FILE *out, const char *given, const json_t *plan)
 
 /* --- when it gains nothing --- */
 
-static uint64_t size_now(struct ctl *c, const struct cluster_status *status, const json_t *file)
+static uint64_t size_now(struct ctl *c, const struct cluster_status *status, const struct written_file *file)
 {
-	const struct status_server *writer = status_find(status, ctl_number(file, "writer"));
-	json_t *args = json_pack("{s:O}", "ino", json_object_get(file, "ino"));
-	json_t *answer = server_runs(writer) ? ctl_ask_server(c, writer, "file", args) : NULL;
-	const uint64_t size = json_object_get(answer, "size") ? ctl_number(answer, "size") : INT64_MAX;
+	const struct status_server *writer = status_find(status, file->writer);
+	const struct access_file_request request = {.ino = file->ino};
+	struct access_file answer;
 
-	json_decref(answer);
-	json_decref(args);
-	return size;
+	if (server_runs(writer) && CALL_SERVER(c, writer, access_file, &request, &answer) && answer.has.now)
+		return answer.now.size;
+	return INT64_MAX;
 }
 
 /* Only its writer knows the size of a file that is held. */
-static void say_written(struct ctl *c, FILE *out, const json_t *written)
+static void say_written(struct ctl *c, FILE *out, const struct written_file_list *written)
 {
-	struct cluster_status *status = json_array_size(written) > 0 ? ctl_get_status(c) : NULL;
-	json_t *file;
-	size_t i;
+	struct cluster_status *status = written->n > 0 ? ctl_get_status(c) : NULL;
+	struct number_list sizes = {0};
 
 	if (!status)
 		return;
-	json_array_foreach(written, i, file)
-		admin_put(file, "size", size_now(c, status, file));
+	FOR_EACH_IN(file, written)
+		numbers_append(ctl_arena(), &sizes, size_now(c, status, file));
 	ask_pause(c->ask, GROWTH_WATCHED);
-	json_array_foreach(written, i, file) {
-		const uint64_t before = ctl_number(file, "size");
+	for (size_t i = 0; i < sizes.n; i++) {
+		const struct written_file *file = written->at[i];
+		const uint64_t before = sizes.at[i];
 		const uint64_t size = before == INT64_MAX ? before : size_now(c, status, file);
 
-		if (!json_is_true(json_object_get(file, "has_replica")))
+		if (!file->has_replica)
 			fprintf(out, "- %s gains nothing now: it has no replica in %s, where it is written.\n",
-			        ctl_text(file, "path"), ctl_text(file, "site"));
+			        file->path, file->site);
 		else if (size > before && size != INT64_MAX)
-			fprintf(out, "- %s gains nothing now: it is growing.\n", ctl_text(file, "path"));
+			fprintf(out, "- %s gains nothing now: it is growing.\n", file->path);
 	}
 }
 
-static void say_gain(struct ctl *c, FILE *out, const json_t *plan)
+static void say_gain(struct ctl *c, FILE *out, const struct durability_reply *plan)
 {
 	fputs("- A file that grows with each commit gains nothing. Raw images and preallocated logs gain "
 	      "most.\n",
 	      out);
-	say_sites(out, "- Writers in ", json_object_get(plan, "no_replica"),
+	say_sites(out, "- Writers in ", &plan->stakes.no_replica,
 	          " gain nothing, since no replica can be there.\n");
-	if (json_is_true(json_object_get(plan, "directory")))
+	if (plan->directory)
 		fputs("- Files of one group that sync at once take turns, so give each guest its own group.\n",
 		      out);
-	say_written(c, out, json_object_get(plan, "written"));
+	say_written(c, out, &plan->stakes.written);
 }
 
-static enum ctl_exit consent(struct ctl *c, const char *given, json_t *args)
+static enum ctl_exit consent(struct ctl *c, const char *given, const struct durability_request *args)
 {
-	json_t *plan = durability_ask(c, "durability-set", given, args);
 	FILE *out = c->json ? stderr : stdout;
-	enum ctl_exit code = plan ? CTL_OK : CTL_FAILED;
+	struct durability_reply plan;
 
-	if (json_is_true(json_object_get(plan, "changed"))) {
-		say_stakes(out, given, plan);
-		say_gain(c, out, plan);
-		code = ctl_confirm(c) ? CTL_OK : CTL_DEGRADED;
-	}
-	json_decref(plan);
-	return code;
+	if (!CALL_LEADER_ABOUT(c, ctl_shown(given), durability_set, args, &plan))
+		return CTL_FAILED;
+	if (!plan.changed)
+		return CTL_OK;
+	say_stakes(out, given, &plan);
+	say_gain(c, out, &plan);
+	return ctl_confirm(c) ? CTL_OK : CTL_DEGRADED;
 }
 
 /* --- back to the default --- */
 
-static char *waits_for(const json_t *group)
+static const char *waits_for(const struct group_setting *group, const struct logged_file *log)
 {
-	const json_t *log = json_array_get(json_object_get(group, "files"), 0);
-	char *detail, *text;
+	struct arena *a = ctl_arena();
 
-	if (intent_state_of(log) == INTENT_IN_USE)
-		return mem_printf(
-			"waiting until the last commits of %s are in another site, and access server %" PRIu64
-			" gives its intent log up; distcloud status says more",
-			ctl_text(log, "path"), ctl_number(log, "writer"));
-	if (intent_state_of(log) != INTENT_WAITS)
-		return mem_printf("waiting for the recovery of %s, whose writer is gone: read it to start that",
-		                  ctl_text(log, "path"));
-	detail = durability_choices(group, log);
-	text = mem_printf("waiting for %s, whose last commits only %s may have: %s", ctl_text(log, "path"),
-	                  ctl_text(log, "home"), detail);
-	mem_free(detail);
-	return text;
-}
-
-static const json_t *with_logs(const json_t *groups, uint64_t ino)
-{
-	const json_t *group;
-	size_t i;
-
-	json_array_foreach(groups, i, group)
-		if (ctl_number(group, "ino") == ino && ctl_number(group, "logs") > 0)
-			return group;
-	return NULL;
+	if (log->state == INTENT_IN_USE)
+		return arena_printf(a, "waiting until the last commits of %s are in another site, and access "
+		                       "server %" PRIu32 " gives its intent log up; distcloud status says more",
+		                    log->path, log->writer.id);
+	if (log->state != INTENT_WAITS)
+		return arena_printf(a, "waiting for the recovery of %s, whose writer is gone: read it to start "
+		                       "that", log->path);
+	return arena_printf(a, "waiting for %s, whose last commits only %s may have: %s", log->path, log->home,
+	                    durability_choices(group, log));
 }
 
 /* For as long as it takes. The setting stays if the command is interrupted. */
-static enum ctl_exit wait_for_logs(struct ctl *c, const char *given, uint64_t ino)
+static bool wait_for_logs(struct ctl *c, const char *given, uint64_t ino)
 {
-	enum ctl_exit code = CTL_FAILED;
-	char *said = NULL;
-	json_t *groups;
+	struct arena *lasting = ctl_arena();
+	const char *said = "";
 
-	for (unsigned asks = 0; (groups = durability_groups(c, given)); asks++) {
-		const json_t *group = with_logs(groups, ino);
-		char *text;
+	for (unsigned asks = 0;; asks++) {
+		CTL_ARENA_SCOPE;
+		const struct durability_group *group;
+		struct durability_group_list groups;
+		const char *text;
 
-		code = group ? CTL_FAILED : CTL_OK;
-		if (ctl_is(group, "durability", "local"))
+		if (!durability_groups(c, given, &groups))
+			return false;
+		group = durability_find(&groups, ino);
+		if (!group || group->logs == 0)
+			return true;
+		if (group->setting.durability == DURABILITY_LOCAL)
 			fail("%s: somebody has set it to local again", ctl_shown(given));
-		if (!ctl_is(group, "durability", "default"))
-			break;
-		text = asks >= QUIET_ASKS ? waits_for(group) : NULL;
-		if (text && (!said || strcmp(text, said) != 0))
+		if (group->setting.durability != DURABILITY_DEFAULT)
+			return false;
+		text = group->files.n > 0 ? waits_for(&group->setting, group->files.at[0]) : said;
+		if (asks >= QUIET_ASKS && strcmp(text, said) != 0) {
 			fprintf(stderr, "%s\n", text);
-		mem_free(said);
-		said = text;
-		json_decref(groups);
+			said = arena_text(lasting, text);
+		}
 		ask_pause(c->ask, ASK_EVERY);
 	}
-	json_decref(groups);
-	mem_free(said);
-	return code;
 }
 
 /* --- the command --- */
 
-static void print_result(const char *given, const json_t *done)
+static void print_result(const char *given, const struct durability_reply *done)
 {
-	char *setting = durability_setting(done);
+	const struct group_setting setting = {.durability = done->durability, .lag_ms = done->lag_ms,
+	                                      .takeover_s = done->takeover_s};
 
-	printf("the durability of %s is %s %s%s\n", ctl_shown(given),
-	       json_is_true(json_object_get(done, "changed")) ? "now" : "already", setting,
-	       ctl_is(done, "durability", "local") ? "" : ": no commit of it is left in an intent log");
-	mem_free(setting);
+	printf("the durability of %s is %s %s%s\n", ctl_shown(given), done->changed ? "now" : "already",
+	       durability_setting(&setting, false),
+	       done->durability == DURABILITY_LOCAL ? "" : ": no commit of it is left in an intent log");
 }
 
 static enum ctl_exit set(struct ctl *c, const char *given)
 {
-	json_t *args = arguments(c), *done = NULL;
-	enum ctl_exit code = is_local(c) ? consent(c, given, args) : CTL_OK;
+	struct durability_request args = arguments(c, given);
+	const enum ctl_exit code = args.local ? consent(c, given, &args) : CTL_OK;
+	struct durability_reply done;
 
-	admin_put_bool(args, "confirm", true);
-	if (code == CTL_OK && !(done = durability_ask(c, "durability-set", given, args)))
-		code = CTL_FAILED;
-	if (code == CTL_OK && !is_local(c))
-		code = wait_for_logs(c, given, ctl_number(done, "ino"));
-	if (code == CTL_OK && c->json)
-		code = ctl_print_json(done);
-	else if (code == CTL_OK)
-		print_result(given, done);
-	json_decref(done);
-	json_decref(args);
-	return code;
+	if (code != CTL_OK)
+		return code;
+	args.confirm = true;
+	if (!CALL_LEADER_ABOUT(c, ctl_shown(given), durability_set, &args, &done) ||
+	    (!args.local && !wait_for_logs(c, given, done.ino)))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(durability_reply, &done);
+	print_result(given, &done);
+	return CTL_OK;
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -286,5 +268,6 @@ const struct command command_durability_set = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_lag, &option_takeover, &option_yes),
 	.check = check,
+	.results = RESULT(durability_reply),
 	.run = run,
 };

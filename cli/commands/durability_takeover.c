@@ -2,74 +2,69 @@
 #include "cli/commands/durability.h"
 
 #include "common/base/clock.h"
-#include "common/base/mem.h"
 
 #include <stdio.h>
 
 #define ASK_EVERY (100 * NSEC_MSEC)
 
-static const json_t *first_in_state(const json_t *groups, enum intent_state state)
-{
-	const json_t *group, *file;
-	size_t i, k;
+#define TAKEN_GROUP_FIELDS(X) X(PATH, path) X(NUMBER, ino) X(NUMBER, bound_ms) X(NUMBER, files)
+SCHEMA(taken_group, TAKEN_GROUP_FIELDS);
+#define TAKEOVER_RESULT_FIELDS(X) X(LIST(taken_group), taken_over)
+SCHEMA(takeover_result, TAKEOVER_RESULT_FIELDS);
 
-	json_array_foreach(groups, i, group)
-		json_array_foreach(json_object_get(group, "files"), k, file)
-			if (intent_state_of(file) == state)
+static const struct logged_file *first_in_state(const struct durability_group_list *groups,
+                                                enum intent_state state)
+{
+	FOR_EACH_IN(group, groups)
+		FOR_EACH_IN(file, &group->files)
+			if (file->state == state)
 				return file;
 	return NULL;
 }
 
 #define NOT_TAKEN "%s: nothing is taken over, since "
 
-static void say_why_not(const char *given, const json_t *groups)
+static void say_why_not(const char *given, const struct durability_group_list *groups)
 {
-	const json_t *in_use = first_in_state(groups, INTENT_IN_USE);
-	const json_t *left = first_in_state(groups, INTENT_RECOVERABLE);
+	const struct logged_file *in_use = first_in_state(groups, INTENT_IN_USE);
+	const struct logged_file *left = first_in_state(groups, INTENT_RECOVERABLE);
 
 	if (in_use)
-		fail(NOT_TAKEN "access server %" PRIu64 ", which writes %s, still has its session. If it has "
+		fail(NOT_TAKEN "access server %" PRIu32 ", which writes %s, still has its session. If it has "
 		     "just died, repeat the command in some seconds",
-		     ctl_shown(given), ctl_number(in_use, "writer"), ctl_text(in_use, "path"));
+		     ctl_shown(given), in_use->writer.id, in_use->path);
 	else if (left)
 		fail(NOT_TAKEN "the home of %s answers: opening it recovers it without a loss",
-		     ctl_shown(given), ctl_text(left, "path"));
+		     ctl_shown(given), left->path);
 	else
 		fail(NOT_TAKEN "%s cannot be used, see distcloud why PATH", ctl_shown(given),
-		     json_array_size(groups) > 0 ? "no file of it waits for its home. If one"
-		                                 : "it has no local durability. If a file");
+		     groups->n > 0 ? "no file of it waits for its home. If one"
+		                   : "it has no local durability. If a file");
 }
 
-static void say_cost(FILE *out, const json_t *group)
+static void say_cost(FILE *out, const struct durability_group *group)
 {
-	const json_t *file;
-	size_t i, named = 0;
+	size_t named = 0;
 
-	fprintf(out, "A takeover of %s gives up its last commits, %s of them at most:\n",
-	        ctl_text(group, "path"), lag_text(ctl_number(group, "bound_ms")));
-	json_array_foreach(json_object_get(group, "files"), i, file) {
-		char *state = durability_log_state(file);
-
-		if (intent_state_of(file) == INTENT_WAITS)
-			fprintf(out, "- %s: %s\n", ctl_text(file, "path"), state);
-		named += intent_state_of(file) == INTENT_WAITS;
-		mem_free(state);
+	fprintf(out, "A takeover of %s gives up its last commits, %s of them at most:\n", group->setting.path,
+	        lag_text(group->setting.bound_ms));
+	FOR_EACH_IN(file, &group->files) {
+		if (file->state == INTENT_WAITS)
+			fprintf(out, "- %s: %s\n", file->path, durability_log_state(file));
+		named += file->state == INTENT_WAITS;
 	}
-	if (ctl_number(group, "waiting") > named)
-		fprintf(out, "- and %" PRIu64 " more\n", ctl_number(group, "waiting") - named);
+	if (group->waiting > named)
+		fprintf(out, "- and %" PRIu64 " more\n", group->waiting - named);
 }
 
-static bool consent(const struct ctl *c, const json_t *waiting)
+static bool consent(const struct ctl *c, const struct durability_group_list *waiting)
 {
 	FILE *out = c->json ? stderr : stdout;
-	const json_t *group;
 	bool may_return = false;
-	size_t i;
 
-	json_array_foreach(waiting, i, group) {
+	FOR_EACH_IN(group, waiting) {
 		say_cost(out, group);
-		may_return |= intent_cause_of(json_array_get(json_object_get(group, "files"), 0)) ==
-		              INTENT_CAUSE_SILENT;
+		may_return |= group->files.n > 0 && group->files.at[0]->cause == INTENT_CAUSE_SILENT;
 	}
 	fprintf(out, "The files are then as a power cut could have left them.%s\n",
 	        may_return ? " Those commits stay lost if the home comes back; waiting for it loses nothing."
@@ -78,77 +73,55 @@ static bool consent(const struct ctl *c, const json_t *waiting)
 }
 
 /* The leader first has to end the session of the old writer. Returns the number of files; 0: see stderr. */
-static uint64_t take_over(struct ctl *c, const json_t *group)
+static uint64_t take_over(struct ctl *c, const struct group_setting *group)
 {
-	json_t *args = json_pack("{s:O, s:I}", "ino", json_object_get(group, "ino"), "after",
-	                         (json_int_t)ctl_number(json_object_get(group, "last_takeover"), "index"));
+	const struct takeover_request request = {.ino = group->ino, .after = group->last_takeover.index};
 	const nsec_t end = clock_boottime() + c->timeout;
-	json_t *reply = NULL;
-	uint64_t files;
+	struct admin_refusal refusal;
+	struct takeover_reply reply;
 	int rc;
 
-	while ((rc = ctl_ask_leader(c, "durability-takeover", args, &reply)) == 0 &&
-	       json_object_get(reply, "again") && clock_boottime() < end) {
-		json_decref(reply);
-		reply = NULL;
+	while ((rc = TRY_LEADER(c, durability_takeover, &request, &reply, &refusal)) == 0 && reply.again &&
+	       clock_boottime() < end)
 		ask_pause(c->ask, ASK_EVERY);
-	}
-	files = rc == 0 ? ctl_number(reply, "files") : 0;
-	if (files == 0 && (rc == 0 || rc == -EREMOTEIO))
-		fail("%s is not taken over: %s", ctl_text(group, "path"),
-		     rc ? ctl_text(reply, "error")
-		        : "its writer's session has not ended yet; repeat the command");
-	json_decref(reply);
-	json_decref(args);
-	return files;
+	if (reply.files == 0 && (rc == 0 || rc == -EREMOTEIO))
+		fail("%s is not taken over: %s", group->path,
+		     rc ? refusal.error : "its writer's session has not ended yet; repeat the command");
+	return reply.files;
 }
 
-static enum ctl_exit take_all(struct ctl *c, const json_t *waiting)
+static enum ctl_exit take_all(struct ctl *c, const struct durability_group_list *waiting)
 {
-	json_t *done = json_array(), *o = json_pack("{s:o}", "taken_over", done), *group;
-	enum ctl_exit code = CTL_OK;
-	size_t i;
+	struct takeover_result result = {0};
 
-	json_array_foreach(waiting, i, group) {
-		const uint64_t files = take_over(c, group);
+	FOR_EACH_IN(group, waiting) {
+		const uint64_t files = take_over(c, &group->setting);
 
-		if (files == 0) {
-			code = CTL_FAILED;
+		if (files == 0)
 			continue;
-		}
-		json_array_append_new(
-			done, json_pack("{s:O, s:O, s:O, s:I}", "path", json_object_get(group, "path"), "ino",
-		                        json_object_get(group, "ino"), "bound_ms",
-		                        json_object_get(group, "bound_ms"), "files", (json_int_t)files));
+		LIST_NEW(ctl_arena(), &result.taken_over, .path = group->setting.path,
+		         .ino = group->setting.ino, .bound_ms = group->setting.bound_ms, .files = files);
 		if (!c->json)
-			printf("%s is taken over: its guest can start in another site\n",
-			       ctl_text(group, "path"));
+			printf("%s is taken over: its guest can start in another site\n", group->setting.path);
 	}
-	if (c->json && ctl_print_json(o) != CTL_OK)
-		code = CTL_FAILED;
-	json_decref(o);
-	return code;
+	if (c->json && PRINT_JSON(takeover_result, &result) != CTL_OK)
+		return CTL_FAILED;
+	return result.taken_over.n == waiting->n ? CTL_OK : CTL_FAILED;
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
 {
-	json_t *groups = durability_groups(c, given), *waiting, *group;
-	enum ctl_exit code = CTL_FAILED;
-	size_t i;
+	struct durability_group_list groups, waiting = {0};
 
-	if (!groups)
+	if (!durability_groups(c, given, &groups))
 		return CTL_FAILED;
-	waiting = json_array();
-	json_array_foreach(groups, i, group)
-		if (ctl_number(group, "waiting") > 0)
-			json_array_append(waiting, group);
-	if (json_array_size(waiting) == 0)
-		say_why_not(given, groups);
-	else
-		code = consent(c, waiting) ? take_all(c, waiting) : CTL_DEGRADED;
-	json_decref(waiting);
-	json_decref(groups);
-	return code;
+	FOR_EACH_IN(group, &groups)
+		if (group->waiting > 0)
+			LIST_APPEND(ctl_arena(), &waiting, group);
+	if (waiting.n > 0)
+		return consent(c, &waiting) ? take_all(c, &waiting) : CTL_DEGRADED;
+	say_why_not(given, &groups);
+	return CTL_FAILED;
 }
 
 static const char help[] =
@@ -167,5 +140,6 @@ const struct command command_durability_takeover = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes),
+	.results = RESULT(takeover_result),
 	.run = run,
 };

@@ -2,189 +2,163 @@
 #include "cli/commands/durability.h"
 
 #include "cli/mount/path.h"
-#include "common/base/mem.h"
+#include "common/admin/verbs/server_files.h"
 
 #include <stdio.h>
 
-struct file_blocks {
-	json_t *rows;
-	uint64_t ino;
-};
+#define SIZE_SOURCES(X) \
+	X(SIZE_FROM_CATALOG, "catalog") X(SIZE_FROM_HOLDER, "holder") X(SIZE_FROM_LEASE, "lease")
+SCHEMA_ENUM(size_source, SIZE_FROM_UNKNOWN, SIZE_SOURCES);
 
-/* A server counts the blocks of a large file in several answers. */
-static void add_blocks(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+#define SERVER_BLOCKS_FIELDS(X) \
+	X(ID, server) X(TEXT, site) X(NUMBER, blocks, NULLABLE, DOC("null if the core server did not reply")) \
+	X(NUMBER, bytes, OPTIONAL)
+SCHEMA(server_blocks, SERVER_BLOCKS_FIELDS);
+
+#define FILE_RESULT_FIELDS(X) \
+	X(INLINE(file_reply), file) \
+	X(ENUM(size_source), size_from, OPTIONAL, \
+	  DOC("for regular files; catalog: it has no writer; holder: the writer's current size; lease: the " \
+	      "size when the lease was granted")) \
+	X(NUMBER, unflushed_bytes, OPTIONAL, DOC("from a writer")) \
+	X(LIST(server_blocks), blocks, OPTIONAL, DOC("for regular files"))
+SCHEMA(file_result, FILE_RESULT_FIELDS);
+
+const char *file_path_argument(const char *given)
 {
-	struct file_blocks *f = ctx;
-	json_t *row = json_pack("{s:I, s:s}", "server", (json_int_t)server->id, "site", server->site);
-	uint64_t blocks = ctl_number(answer, "blocks"), bytes = ctl_number(answer, "bytes"), next;
-
-	json_incref(answer);
-	while ((next = ctl_number(answer, "next")) != 0) {
-		json_t *rest = json_pack("{s:I, s:I}", "ino", (json_int_t)f->ino, "from", (json_int_t)next);
-
-		json_decref(answer);
-		answer = ctl_ask_server(c, server, "file", rest);
-		blocks += ctl_number(answer, "blocks");
-		bytes += ctl_number(answer, "bytes");
-		json_decref(rest);
-	}
-	json_object_set_new(row, "blocks", answer ? json_integer((json_int_t)blocks) : json_null());
-	if (answer)
-		json_object_set_new(row, "bytes", json_integer((json_int_t)bytes));
-	json_decref(answer);
-	json_array_append_new(f->rows, row);
+	return arena_take_text(ctl_arena(), ctl_datastore_path(given));
 }
 
-static void print_list(const char *label, const json_t *list)
+/* A server counts the blocks of a large file in several answers. */
+static void add_blocks(struct ctl *c, const struct status_server *server, struct core_file *answer, void *ctx)
 {
-	json_t *v;
-	size_t i;
+	struct file_result *r = ctx;
+	struct server_blocks *row =
+		LIST_NEW(ctl_arena(), &r->blocks, .server = server->id, .site = server->site);
+	struct core_file_request rest = {.ino = r->file.ino};
+	uint64_t blocks = 0, bytes = 0;
 
+	if (!answer)
+		return;
+	do {
+		blocks += answer->stored.blocks;
+		bytes += answer->stored.bytes;
+		rest.from = answer->stored.next;
+		if (rest.from && !CALL_SERVER(c, server, core_file, &rest, answer))
+			return;
+	} while (rest.from);
+	FIELD_SET(row, blocks, blocks);
+	FIELD_SET(row, bytes, bytes);
+}
+
+static void print_list(const char *label, const struct text_list *list)
+{
 	printf("%-16s", label);
-	json_array_foreach(list, i, v)
-		printf("%s%s", i > 0 ? ", " : "", json_string_value(v));
+	for (size_t i = 0; i < list->n; i++)
+		printf("%s%s", i > 0 ? ", " : "", list->at[i]);
 	putchar('\n');
 }
 
-static void print_stale(const json_t *runs)
+static void print_size(const struct file_result *r)
 {
-	json_t *r;
-	size_t i;
-
-	if (json_array_size(runs) == 0)
-		printf("stale:          no block\n");
-	json_array_foreach(runs, i, r)
-		printf("stale:          blocks %" PRIu64 " to %" PRIu64 " in %s\n", ctl_number(r, "first"),
-		       ctl_number(r, "last"), ctl_text(r, "site"));
-}
-
-static void print_size(const json_t *file)
-{
-	const char *from = ctl_text(file, "size_from");
-
-	printf("size:           %" PRIu64 " (%s)", ctl_number(file, "size"),
-	       ctl_size_text(ctl_number(file, "size")));
-	if (strcmp(from, "holder") == 0)
+	printf("size:           %" PRIu64 " (%s)", r->file.size, ctl_size_text(r->file.size));
+	if (r->size_from == SIZE_FROM_HOLDER)
 		printf(", as its writer has it now; %s not yet in two sites",
-		       ctl_size_text(ctl_number(file, "unflushed_bytes")));
-	else if (strcmp(from, "lease") == 0)
+		       ctl_size_text(r->unflushed_bytes));
+	else if (r->size_from == SIZE_FROM_LEASE)
 		printf(" when its lease was taken; the writer does not answer");
 	putchar('\n');
 }
 
-static void print_data(const json_t *file)
+static void print_data(const struct regular_file *file)
 {
-	json_t *b;
-	size_t i;
-
-	printf("blocks of:      %s\n", ctl_size_text(ctl_number(file, "block_bytes")));
-	printf("home:           %s%s\n", ctl_text(file, "home"),
-	       json_is_true(json_object_get(file, "moving")) ? ", a replica is moving" : "");
-	print_list("replica sites:", json_object_get(file, "sites"));
-	if (json_array_size(json_object_get(file, "alone")) > 0)
-		print_list("written alone:", json_object_get(file, "alone"));
-	if (ctl_number(file, "holder"))
-		printf("lease:          exclusive, access server %" PRIu64 ", epoch %" PRIu64 "\n",
-		       ctl_number(file, "holder"), ctl_number(file, "epoch"));
+	printf("blocks of:      %s\n", ctl_size_text(file->block_bytes));
+	printf("home:           %s%s\n", file->home, file->moving ? ", a replica is moving" : "");
+	print_list("replica sites:", &file->sites);
+	if (file->quorums.alone.n > 0)
+		print_list("written alone:", &file->quorums.alone);
+	if (file->holder)
+		printf("lease:          exclusive, access server %" PRIu32 ", epoch %" PRIu64 "\n",
+		       file->holder, file->epoch);
 	else
-		printf("lease:          nobody writes it, epoch %" PRIu64 "\n", ctl_number(file, "epoch"));
-	if (ctl_number(file, "loss_accepted_in_epoch"))
-		printf("loss accepted:  in epoch %" PRIu64 "\n", ctl_number(file, "loss_accepted_in_epoch"));
-	else if (json_object_get(file, "loss_accepted_in_epoch"))
+		printf("lease:          nobody writes it, epoch %" PRIu64 "\n", file->epoch);
+	if (file->loss_accepted_in_epoch)
+		printf("loss accepted:  in epoch %" PRIu64 "\n", file->loss_accepted_in_epoch);
+	else if (file->has.loss_accepted_in_epoch)
 		printf("loss accepted:  when it is recovered next\n");
-	print_stale(json_object_get(file, "stale_runs"));
-	if (ctl_number(file, "holder"))
+	if (file->stale_runs.n == 0)
+		printf("stale:          no block\n");
+	FOR_EACH_IN(r, &file->stale_runs)
+		printf("stale:          blocks %" PRIu64 " to %" PRIu64 " in %s\n", r->first, r->last, r->site);
+	if (file->holder)
 		printf("                by the catalog; its writer may know of more, which status counts\n");
-	json_array_foreach(json_object_get(file, "blocks"), i, b) {
-		printf("core server %-4" PRIu64 "%s: ", ctl_number(b, "server"), ctl_text(b, "site"));
-		if (json_is_null(json_object_get(b, "blocks")))
-			printf("no answer\n");
-		else
-			printf("%" PRIu64 " blocks, %s\n", ctl_number(b, "blocks"),
-			       ctl_size_text(ctl_number(b, "bytes")));
-	}
 }
 
-static void print_file(const json_t *file)
+static void print_file(const struct file_result *r)
 {
-	printf("path:           %s\n", ctl_text(file, "path"));
-	printf("inode:          %" PRIu64 " (%s)\n", ctl_number(file, "ino"), ctl_text(file, "type"));
-	durability_print_file(json_object_get(file, "group"));
-	if (!json_object_get(file, "block_bytes"))
+	printf("path:           %s\n", r->file.path);
+	printf("inode:          %" PRIu64 " (%s)\n", r->file.ino, FIELD_TEXT_OF(file_reply, &r->file, type));
+	if (r->file.has.group)
+		durability_print_file(&r->file.group);
+	if (!r->file.has.data)
 		return;
-	print_size(file);
-	print_list("state:", json_object_get(file, "state"));
-	print_data(file);
+	print_size(r);
+	print_list("state:", &r->file.state);
+	print_data(&r->file.data);
+	FOR_EACH_IN(b, &r->blocks) {
+		printf("core server %-4" PRIu32 "%s: ", b->server, b->site);
+		if (b->has.blocks)
+			printf("%" PRIu64 " blocks, %s\n", b->blocks, ctl_size_text(b->bytes));
+		else
+			printf("no answer\n");
+	}
 }
 
 /* While a file is held only its holder knows the size, as for stat(2). */
-static void add_holder(struct ctl *c, json_t *file, const struct cluster_status *status, json_t *which)
+static void add_holder(struct ctl *c, struct file_result *r, const struct cluster_status *status)
 {
-	uint64_t holder = ctl_number(file, "holder");
+	const server_id_t holder = r->file.data.holder;
 	const struct status_server *s = holder ? status_find(status, holder) : NULL;
-	json_t *answer = s ? ctl_ask_server(c, s, "file", which) : NULL;
+	const struct access_file_request which = {.ino = r->file.ino};
+	struct access_file answer;
 
-	if (json_is_true(json_object_get(answer, "held"))) {
-		json_object_set(file, "size", json_object_get(answer, "size"));
-		json_object_set(file, "unflushed_bytes", json_object_get(answer, "unflushed_bytes"));
-		json_object_set(file, "epoch", json_object_get(answer, "epoch"));
-	}
-	json_object_set_new(file, "size_from",
-	                    json_string(!holder ? "catalog" :
-	                                json_object_get(file, "unflushed_bytes") ? "holder" : "lease"));
-	json_decref(answer);
+	r->size_from = holder ? SIZE_FROM_LEASE : SIZE_FROM_CATALOG;
+	if (!s || !CALL_SERVER(c, s, access_file, &which, &answer) || !answer.has.now)
+		return;
+	r->size_from = SIZE_FROM_HOLDER;
+	r->file.size = answer.now.size;
+	r->file.data.epoch = answer.now.epoch;
+	FIELD_SET(r, unflushed_bytes, answer.now.unflushed_bytes);
 }
 
-/* Adds what the servers know about the file; CTL_FAILED, with a message, if none answers. */
-static enum ctl_exit ask_servers(struct ctl *c, json_t *file)
+/* Adds what the servers know about a regular file. The catalog knows everything about the others. */
+static bool ask_servers(struct ctl *c, struct file_result *r)
 {
-	struct file_blocks blocks = {.ino = ctl_number(file, "ino")};
-	struct cluster_status *status;
-	json_t *which;
+	const struct core_file_request which = {.ino = r->file.ino};
+	struct cluster_status *status = ctl_get_status(c);
 
-	if (!json_object_get(file, "block_bytes"))
-		return CTL_OK; /* the catalog knows everything about directories and the like */
-	status = ctl_get_status(c);
 	if (!status)
-		return CTL_FAILED;
-	blocks.rows = json_array();
-	which = json_pack("{s:I}", "ino", (json_int_t)blocks.ino);
-	add_holder(c, file, status, which);
-	ctl_ask_all(c, &status->servers, SERVER_CORE, "file", which, add_blocks, &blocks);
-	json_object_set_new(file, "blocks", blocks.rows);
-	json_decref(which);
-	return CTL_OK;
-}
-
-static enum ctl_exit show(struct ctl *c, const char *given, const char *path)
-{
-	json_t *args = ctl_path_args(path), *file = NULL;
-	int rc = ctl_ask_leader(c, "file-show", args, &file);
-	enum ctl_exit code = CTL_FAILED;
-
-	json_decref(args);
-	if (rc == -EREMOTEIO && strcmp(given, path) != 0)
-		fail("%s (%s in the datastore): %s", ctl_shown(given), ctl_shown(path),
-		     ctl_text(file, "error"));
-	else if (rc == -EREMOTEIO)
-		fail("%s: %s", ctl_shown(given), ctl_text(file, "error"));
-	else if (rc == 0)
-		code = ask_servers(c, file);
-	if (code == CTL_OK && c->json)
-		code = ctl_print_json(file);
-	else if (code == CTL_OK)
-		print_file(file);
-	json_decref(file);
-	return code;
+		return false;
+	add_holder(c, r, status);
+	r->has.blocks = true;
+	CALL_ALL(c, &status->servers, SERVER_CORE, core_file, &which, add_blocks, r);
+	return true;
 }
 
 static enum ctl_exit ctl_file_show(struct ctl *c, const char *given)
 {
-	char *path = ctl_datastore_path(given);
-	enum ctl_exit code = show(c, given, path);
+	const struct file_request which = {.path = file_path_argument(given), .has.path = true};
+	struct file_result r = {0};
 
-	mem_free(path);
-	return code;
+	if (strcmp(given, which.path) != 0)
+		given = arena_printf(ctl_arena(), "%s (%s in the datastore)", given, which.path);
+	if (!CALL_LEADER_ABOUT(c, ctl_shown(given), file_show, &which, &r.file) ||
+	    (r.file.has.data && !ask_servers(c, &r)))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(file_result, &r);
+	print_file(&r);
+	return CTL_OK;
 }
 
 static const char file_show_help[] =
@@ -200,5 +174,6 @@ const struct command command_file_show = {
 	.help = file_show_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(file_result),
 	.run = ctl_file_show,
 };

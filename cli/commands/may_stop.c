@@ -193,7 +193,7 @@ uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct serv
 {
 	uint64_t n = 0;
 
-	FOR_EACH_IN(home, &status->homes) {
+	FOR_EACH_IN(home, &status->durability.homes) {
 		bool here = false, elsewhere = false;
 
 		for (unsigned k = 0; k < home->servers.n; k++) {

@@ -6,7 +6,6 @@
 #include "cli/host/system.h"
 #include "cli/mount/calls.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #include <fcntl.h>
 #include <glob.h>
@@ -40,20 +39,14 @@ static const char *check(const struct ctl *c)
 
 /* --- uri and xml --- */
 
+#define NBD_DISK_FIELDS(X) \
+	X(TEXT, uri) X(PATH, socket) X(PATH, export) X(TEXT, format) X(FLAG, read_only) \
+	X(NUMBER, reconnect_delay) X(TEXT, xml, OPTIONAL, DOC("only of nbd xml"))
+SCHEMA(nbd_disk, NBD_DISK_FIELDS);
+
 static const char *format_of(const struct nbd_image *image)
 {
 	return nbd_export_of(image->export).qcow2 ? "qcow2" : "raw";
-}
-
-static json_t *describe(const struct nbd_image *image, const char *socket)
-{
-	char *uri = nbd_image_uri(image, socket);
-	json_t *o = json_pack("{s:s, s:o, s:o, s:s, s:b, s:i}", "uri", uri, "socket", admin_path(socket),
-	                      "export", admin_path(image->export), "format", format_of(image), "read_only",
-	                      nbd_export_of(image->export).read_only, "reconnect_delay", RECONNECT_SECONDS);
-
-	mem_free(uri);
-	return o;
 }
 
 /* A disk that can be written is not opened. */
@@ -114,16 +107,19 @@ static enum ctl_exit with_socket(struct ctl *c, const char *given,
 	return code;
 }
 
-static enum ctl_exit print_value(const struct ctl *c, json_t *o, const char *key)
+/* Without `xml` it prints the URI. */
+static enum ctl_exit print_disk(const struct ctl *c, const struct nbd_image *image, const char *socket,
+                                const char *xml)
 {
-	enum ctl_exit code = CTL_OK;
+	const struct nbd_disk disk = {.uri = arena_take_text(ctl_arena(), nbd_image_uri(image, socket)),
+	                              .socket = socket, .export = image->export, .format = format_of(image),
+	                              .read_only = nbd_export_of(image->export).read_only,
+	                              .reconnect_delay = RECONNECT_SECONDS, .xml = xml};
 
 	if (c->json)
-		code = ctl_print_json(o);
-	else
-		puts(ctl_text(o, key));
-	json_decref(o);
-	return code;
+		return PRINT_JSON(nbd_disk, &disk);
+	puts(xml ? xml : disk.uri);
+	return CTL_OK;
 }
 
 static enum ctl_exit print_uri(const struct ctl *c, const struct nbd_image *image, const char *socket)
@@ -137,25 +133,20 @@ static enum ctl_exit print_uri(const struct ctl *c, const struct nbd_image *imag
 	if (!c->json && e.qcow2 && !e.read_only)
 		ctl_warn("run qemu-img resize and check on the mount, not on this URI: they take its "
 		         "size for the file's, so they are slow, and preallocation damages the image");
-	return print_value(c, describe(image, socket), "uri");
+	return print_disk(c, image, socket, NULL);
 }
 
-/* NULL: XML cannot have this text. mem_free() it. */
+/* NULL: XML cannot have this text. */
 static char *attribute(const char *text)
 {
-	json_t *utf8 = json_string(text);
-	char *out = mem_new(6 * strlen(text) + 1), *at = out;
-	bool fits = utf8;
+	char *out = arena_alloc(ctl_arena(), 6 * strlen(text) + 1), *at = out;
+	bool fits = strcmp(arena_utf8(ctl_arena(), text), text) == 0;
 
-	json_decref(utf8);
 	for (const char *p = text; *p; p++) {
 		fits &= (uint8_t)*p >= ' ';
 		at += snprintf(at, 7, strchr("<>&'\"", *p) ? "&#%d;" : "%c", *p);
 	}
-	if (fits)
-		return out;
-	mem_free(out);
-	return NULL;
+	return fits ? out : NULL;
 }
 
 static bool hook_is_installed(void)
@@ -190,8 +181,6 @@ static enum ctl_exit print_xml(const struct ctl *c, const struct nbd_image *imag
 	enum ctl_exit code = CTL_FAILED;
 
 	if (name && path) {
-		json_t *o = describe(image, socket);
-
 		xml = mem_printf("<disk type='network' device='disk'>\n"
 		                 "  <driver name='qemu' type='%s' cache='none' discard='unmap'/>\n"
 		                 "  <source protocol='nbd' name='%s'>\n"
@@ -203,15 +192,12 @@ static enum ctl_exit print_xml(const struct ctl *c, const struct nbd_image *imag
 		                 "%s</disk>",
 		                 format_of(image), name, path, RECONNECT_SECONDS, target ? target : "vda",
 		                 nbd_export_of(image->export).read_only ? "  <readonly/>\n" : "");
-		admin_put_text(o, "xml", xml);
 		warn_of_libvirt();
-		code = print_value(c, o, "xml");
+		code = print_disk(c, image, socket, xml);
 	} else {
 		fail("%s has a control character or is not UTF-8, which XML cannot hold: rename it",
 		     ctl_shown(name ? socket : nbd_export_of(image->export).path));
 	}
-	mem_free(name);
-	mem_free(path);
 	mem_free(xml);
 	return code;
 }
@@ -228,7 +214,12 @@ static enum ctl_exit run_xml(struct ctl *c, const char *given)
 
 /* --- migrate --- */
 
-static bool announce(const struct ctl *c, const char *given, const char *host, json_t *images)
+#define MIGRATING_IMAGE_FIELDS(X) X(PATH, path) X(FLAG, announced)
+SCHEMA(migrating_image, MIGRATING_IMAGE_FIELDS);
+#define NBD_MIGRATION_FIELDS(X) X(TEXT, to) X(LIST(migrating_image), images)
+SCHEMA(nbd_migration, NBD_MIGRATION_FIELDS);
+
+static bool announce(const struct ctl *c, const char *given, const char *host, struct nbd_migration *result)
 {
 	struct nbd_image image;
 	char *answer;
@@ -239,8 +230,7 @@ static bool announce(const struct ctl *c, const char *given, const char *host, j
 	nbd_image_free(&image);
 	if (!answer)
 		return false;
-	json_array_append_new(images,
-	                      json_pack("{s:o, s:b}", "path", admin_path(given), "announced", answer[0]));
+	LIST_NEW(ctl_arena(), &result->images, .path = given, .announced = answer[0]);
 	if (!c->json && answer[0])
 		printf("%s: within 5 minutes, one more writer may open it %s%s\n", ctl_shown(given),
 		       strcmp(host, "here") == 0 ? "" : "on ", ctl_shown(host));
@@ -253,15 +243,12 @@ static bool announce(const struct ctl *c, const char *given, const char *host, j
 static enum ctl_exit run_migrate(struct ctl *c, const char *first UNUSED)
 {
 	const char *host = ctl_has(c, &option_to) ? ctl_value(c, &option_to) : "here";
-	json_t *images = json_array(), *o = json_pack("{s:o, s:o}", "to", admin_text(host), "images", images);
-	enum ctl_exit code = CTL_OK;
+	struct nbd_migration result = {.to = host};
 
-	for (char **given = c->arguments; *given && code == CTL_OK; given++)
-		code = announce(c, *given, host, images) ? CTL_OK : CTL_FAILED;
-	if (c->json && code == CTL_OK)
-		code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+	for (char **given = c->arguments; *given; given++)
+		if (!announce(c, *given, host, &result))
+			return CTL_FAILED;
+	return c->json ? PRINT_JSON(nbd_migration, &result) : CTL_OK;
 }
 
 const struct command command_nbd_uri = {
@@ -278,6 +265,7 @@ const struct command command_nbd_uri = {
 	.options = OPTIONS(&option_format, &option_read_only),
 	.flags = COMMAND_LOCAL,
 	.check = check,
+	.results = RESULT(nbd_disk),
 	.run = run_uri,
 };
 
@@ -294,6 +282,7 @@ const struct command command_nbd_xml = {
 	.options = OPTIONS(&option_format, &option_read_only, &option_target),
 	.flags = COMMAND_LOCAL,
 	.check = check,
+	.results = RESULT(nbd_disk),
 	.run = run_xml,
 };
 
@@ -310,5 +299,6 @@ const struct command command_nbd_migrate = {
 	.options = OPTIONS(&option_to),
 	.flags = COMMAND_LOCAL,
 	.check = check,
+	.results = RESULT(nbd_migration),
 	.run = run_migrate,
 };

@@ -2,200 +2,165 @@
  * accepted. */
 #include "cli/commands/durability.h"
 
-#include "cli/mount/path.h"
-#include "common/base/mem.h"
-
 #include <stdio.h>
-#include <string.h>
 
 #define ASK_EVERY (250 * NSEC_MSEC)
 #define ASKS_MAX 20
 
-static void say_replicas(const json_t *file)
-{
-	json_t *r, *id;
-	size_t i, k;
+#define RECOVER_RESULT_FIELDS(X) \
+	X(INLINE(recover_reply), file) \
+	X(NUMBER, lost_page_at, OPTIONAL, DOC("the first byte of a page that is bad on every replica in reach"))
+SCHEMA(recover_result, RECOVER_RESULT_FIELDS);
 
-	json_array_foreach(json_object_get(file, "replicas"), i, r) {
-		printf("- the replica in %s, core server", ctl_text(r, "site"));
-		json_array_foreach(json_object_get(r, "servers"), k, id)
-			printf("%s %" JSON_INTEGER_FORMAT, k > 0 ? "," : "", json_integer_value(id));
-		printf(": %s\n", ctl_text(r, "state"));
+static void say_replicas(const struct file_loss *file)
+{
+	FOR_EACH_IN(r, &file->replicas) {
+		printf("- the replica in %s, core server", r->site);
+		for (size_t k = 0; k < r->servers.n; k++)
+			printf("%s %" PRIu64, k > 0 ? "," : "", r->servers.at[k]);
+		printf(": %s\n", FIELD_TEXT_OF(recover_replica, r, state));
 	}
 }
 
 /* Prints which data may be missing. */
-static void say_missing(const json_t *file)
+static void say_missing(const struct file_loss *file)
 {
-	uint64_t bytes = ctl_number(file, "block_bytes"), size = ctl_number(file, "size");
-	json_t *r;
-	size_t i;
+	const uint64_t bytes = file->block_bytes, size = file->size;
 
-	json_array_foreach(json_object_get(file, "older"), i, r) {
-		uint64_t from = ctl_number(r, "first") * bytes, last = ctl_number(r, "last");
-
-		if (from < size)
+	FOR_EACH_IN(r, &file->older)
+		if (r->first * bytes < size)
 			printf("- from byte %" PRIu64 " to %" PRIu64 " it is older than the last write\n",
-			       from, last >= size / bytes ? size : (last + 1) * bytes);
-	}
-	if (json_is_true(json_object_get(file, "unclean")))
+			       r->first * bytes, r->last >= size / bytes ? size : (r->last + 1) * bytes);
+	if (file->unclean)
 		printf("- its writer's session ended: what it wrote and synced since it last gave the file "
 		       "back may be missing, where only the lost replicas had it\n");
 }
 
-static unsigned whole_replicas(const json_t *file)
+static unsigned whole_replicas(const struct file_loss *file)
 {
 	unsigned whole = 0;
-	json_t *r;
-	size_t i;
 
-	json_array_foreach(json_object_get(file, "replicas"), i, r) whole +=
-		strcmp(ctl_text(r, "state"), "whole") == 0;
+	FOR_EACH_IN(r, &file->replicas)
+		whole += r->state == LEFT_WHOLE;
 	return whole;
 }
 
 /* The first byte of a page that has no good copy among so many replicas; UINT64_MAX: there is none. */
-static uint64_t first_lost(const json_t *file, const json_t *bad, unsigned replicas)
+static uint64_t first_lost(const struct recover_reply *file, const struct cluster_status *status,
+                           unsigned replicas)
 {
 	uint64_t first = UINT64_MAX;
-	json_t *page, *other;
-	size_t i, k;
 
-	json_array_foreach(bad, i, page)
-	{
-		const uint64_t block = ctl_number(page, "block"), no = ctl_number(page, "page");
+	FOR_EACH_IN(bad, &status->bad_pages) {
 		unsigned copies = 0;
 
-		if (ctl_number(page, "ino") != ctl_number(file, "ino") || block >= BLOCK_LOG)
+		if (bad->at.ino != file->ino || bad->at.block >= BLOCK_LOG)
 			continue;
-		json_array_foreach(bad, k, other) copies +=
-			ctl_number(other, "ino") == ctl_number(file, "ino") &&
-			ctl_number(other, "block") == block && ctl_number(other, "page") == no;
+		FOR_EACH_IN(other, &status->bad_pages)
+			copies += other->at.ino == bad->at.ino && other->at.block == bad->at.block &&
+			          other->at.page == bad->at.page;
 		if (copies >= replicas)
-			first = MIN(first, block * ctl_number(file, "block_bytes") + no * PAGE_BYTES);
+			first = MIN(first, bad->at.block * file->loss.block_bytes + bad->at.page * PAGE_BYTES);
 	}
 	return first;
 }
 
 /* The leader's answer is about whole disks. Core servers know the bad pages. */
-static void add_lost_pages(struct ctl *c, json_t *file)
+static void add_lost_pages(struct ctl *c, struct recover_result *r)
 {
-	const unsigned whole = whole_replicas(file);
+	const unsigned whole = whole_replicas(&r->file.loss);
 	struct cluster_status *status = whole > 0 ? ctl_get_status(c) : NULL;
-	uint64_t first = UINT64_MAX;
+	uint64_t first;
 
-	if (status) {
-		ctl_add_bad_pages(c, status, ctl_number(file, "ino"));
-		first = first_lost(file,
-		json_object_get(arena_take_json(ctl_arena(), TO_JSON(cluster_status, status)), "bad_pages"),
-		whole);
-	}
+	if (!status)
+		return;
+	ctl_add_bad_pages(c, status, r->file.ino);
+	first = first_lost(&r->file, status, whole);
 	if (first == UINT64_MAX)
 		return;
-	json_object_set_new(file, "lost_page_at", json_integer((json_int_t)first));
-	if (*ctl_text(file, "refused"))
-		json_object_set_new(file, "refused",
-		                    json_string("no recovery brings a lost page back: replace the file from a "
-		                                "backup, or overwrite all 4096 bytes of each such page"));
-}
-
-static const json_t *waiting_log(const json_t *file)
-{
-	const json_t *log = json_object_get(json_object_get(file, "group"), "log");
-
-	return intent_state_of(log) == INTENT_WAITS ? log : NULL;
+	FIELD_SET(r, lost_page_at, first);
+	if (*r->file.refused)
+		r->file.refused = "no recovery brings a lost page back: replace the file from a backup, or "
+		                  "overwrite all 4096 bytes of each such page";
 }
 
 /* Where more than the log is missing, a takeover does not help. */
-static void say_log(const json_t *file)
+static void say_log(const struct file_group *group, bool refused)
 {
-	char *state = durability_log_state(waiting_log(file));
-	char *choices = durability_choices(json_object_get(file, "group"), waiting_log(file));
-
-	printf("- %s\n", state);
-	if (*ctl_text(file, "refused"))
-		printf("- %s\n", choices);
-	mem_free(choices);
-	mem_free(state);
+	printf("- %s\n", durability_log_state(&group->log));
+	if (refused)
+		printf("- %s\n", durability_choices(&group->setting, &group->log));
 }
 
 /* False if the replicas that are whole and in reach may lack synced data. Only regular files have any. */
-static bool is_complete(const json_t *file)
+static bool is_complete(const struct recover_result *r)
 {
+	const struct file_loss *file = &r->file.loss;
 	const unsigned whole = whole_replicas(file);
 
-	if (json_object_get(file, "lost_page_at") || waiting_log(file))
+	if (r->has.lost_page_at || file->group.log.state == INTENT_WAITS)
 		return false;
 	if (whole == 1)
-		return !json_is_true(json_object_get(file, "unclean")) &&
-		       json_array_size(json_object_get(file, "older")) == 0;
-	return whole > 1 || !json_object_get(file, "replicas");
+		return !file->unclean && file->older.n == 0;
+	return whole > 1 || !file->has.replicas;
 }
 
-static enum ctl_exit verdict(const json_t *file, bool accept)
+static enum ctl_exit verdict(const struct recover_result *r, bool accept)
 {
-	if (*ctl_text(file, "refused"))
-		return accept ? CTL_FAILED : is_complete(file) ? CTL_OK : CTL_DEGRADED;
+	if (*r->file.refused)
+		return accept ? CTL_FAILED : is_complete(r) ? CTL_OK : CTL_DEGRADED;
 	return accept ? CTL_OK : CTL_DEGRADED;
 }
 
-static void say_dependents(const json_t *file)
+static void say_dependents(const struct file_dependents *all, bool refused)
 {
-	const json_t *all = json_object_get(file, "dependents"), *paths = json_object_get(all, "paths");
-	json_t *path;
-	size_t i;
-
-	if (all && !*ctl_text(file, "refused"))
+	if (all->total > 0 && !refused)
 		printf("- snapshots and clones that read from it: %" PRIu64 ". With the loss, those that may "
-		       "lack data become damaged, and each then needs its own --accept-loss\n",
-		       ctl_number(all, "total"));
-	json_array_foreach(paths, i, path)
-		printf("- %s reads from it, and is damaged\n", json_string_value(path));
-	if (ctl_number(all, "damaged") > i)
-		printf("- so are %" PRIu64 " more\n", ctl_number(all, "damaged") - i);
+		       "lack data become damaged, and each then needs its own --accept-loss\n", all->total);
+	FOR_EACH_IN(one, &all->paths)
+		printf("- %s reads from it, and is damaged\n", one->path);
+	if (all->damaged > all->paths.n)
+		printf("- so are %" PRIu64 " more\n", all->damaged - all->paths.n);
 }
 
 /* The leader answers before its entry has marked them. */
-static void add_damaged_dependents(struct ctl *c, json_t *args, json_t *file)
+static void add_damaged_dependents(struct ctl *c, struct recover_request request, struct recover_reply *file)
 {
-	bool marked = !json_object_get(file, "dependents") || *ctl_text(file, "refused");
+	bool marked = !file->loss.has.dependents || *file->refused;
+	struct recover_reply now;
 
-	json_object_set_new(args, "accept_loss", json_false());
+	request.accept_loss = false;
 	for (unsigned asks = 0; !marked && asks < ASKS_MAX; asks++) {
-		json_t *now = NULL;
-
 		ask_pause(c->ask, ASK_EVERY);
-		marked = ctl_ask_leader(c, "recover", args, &now) < 0 ||
-		         json_object_get(now, "accepted_in_epoch");
-		if (json_object_get(now, "dependents"))
-			json_object_set(file, "dependents", json_object_get(now, "dependents"));
-		json_decref(now);
+		marked = TRY_LEADER(c, recover, &request, &now, NULL) < 0 || now.loss.has.accepted_in_epoch;
+		if (now.loss.has.dependents)
+			file->loss.dependents = now.loss.dependents;
 	}
 }
 
-static void say(const json_t *file, bool accept)
+static void say(const struct recover_result *r, bool accept)
 {
-	const char *refused = ctl_text(file, "refused");
+	const struct file_loss *file = &r->file.loss;
+	const char *refused = r->file.refused;
 
-	printf("%s, inode %" PRIu64 ":\n", ctl_text(file, "path"), ctl_number(file, "ino"));
+	printf("%s, inode %" PRIu64 ":\n", r->file.path, r->file.ino);
 	say_replicas(file);
-	say_dependents(file);
-	if (waiting_log(file))
-		say_log(file);
-	if (json_object_get(file, "lost_page_at"))
+	say_dependents(&file->dependents, *refused);
+	if (file->group.log.state == INTENT_WAITS)
+		say_log(&file->group, *refused);
+	if (r->has.lost_page_at)
 		printf("- it has pages that are bad on every replica in reach, the first at byte %" PRIu64 "\n",
-		       ctl_number(file, "lost_page_at"));
+		       r->lost_page_at);
 	if (*refused) {
 		printf("- %s\n", refused);
 		return;
 	}
-	if (json_is_true(json_object_get(file, "damaged")) &&
-	    json_is_true(json_object_get(file, "has_origin"))) {
+	if (file->damaged && file->has_origin) {
 		printf("- data of it or of its origin was lost: %s, with older data, zeros or EIO\n",
 		       accept ? "it can be read again" : "with --accept-loss it can be read again");
 		return;
 	}
-	if (json_is_true(json_object_get(file, "damaged"))) {
+	if (file->damaged) {
 		printf("- a restore of the catalog did not find all its blocks: %s\n",
 		       accept ? "the gaps now read as zeros" : "with --accept-loss the gaps read as zeros");
 		return;
@@ -210,30 +175,32 @@ static void say(const json_t *file, bool accept)
 		       "--accept-loss recovers it from what is left\n");
 }
 
+/* The declaration cannot require these keys, since a refused or damaged file may have no replicas. */
+static bool tells_the_loss(const struct recover_reply *file)
+{
+	if (file->loss.replicas.n > 0 ? file->loss.has.older : *file->refused || file->loss.damaged)
+		return true;
+	return fail("the leader's answer does not say what is left of %s; use the distcloud of its release",
+	            file->path);
+}
+
 static enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 {
 	const bool accept = ctl_has(c, &option_accept_loss);
-	char *path = ctl_datastore_path(given);
-	json_t *args = ctl_path_args(path), *file = NULL;
-	enum ctl_exit code = CTL_FAILED;
-	int rc;
+	const struct recover_request request = {.path = file_path_argument(given), .has.path = true,
+	                                        .accept_loss = accept};
+	struct recover_result r = {0};
 
-	json_object_set_new(args, "accept_loss", json_boolean(accept));
-	rc = ctl_ask_leader(c, "recover", args, &file);
-	if (rc == -EREMOTEIO)
-		fail("%s: %s", ctl_shown(given), ctl_text(file, "error"));
-	if (rc == 0 && accept)
-		add_damaged_dependents(c, args, file);
-	if (rc == 0)
-		add_lost_pages(c, file);
-	if (rc == 0 && !c->json)
-		say(file, accept);
-	if (rc == 0 && (!c->json || ctl_print_json(file) == CTL_OK))
-		code = verdict(file, accept);
-	json_decref(args);
-	json_decref(file);
-	mem_free(path);
-	return code;
+	if (!CALL_LEADER_ABOUT(c, ctl_shown(given), recover, &request, &r.file) || !tells_the_loss(&r.file))
+		return CTL_FAILED;
+	if (accept)
+		add_damaged_dependents(c, request, &r.file);
+	add_lost_pages(c, &r);
+	if (!c->json)
+		say(&r, accept);
+	else if (PRINT_JSON(recover_result, &r) != CTL_OK)
+		return CTL_FAILED;
+	return verdict(&r, accept);
 }
 
 static const char file_recover_help[] =
@@ -254,5 +221,6 @@ const struct command command_file_recover = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_accept_loss),
+	.results = RESULT(recover_result),
 	.run = ctl_file_recover,
 };

@@ -42,7 +42,7 @@ static bool cores_are_known(const struct server_list *servers, char lack[LACK_BY
 
 static bool has_logs(const struct cluster_status *status, const struct status_server *core)
 {
-	FOR_EACH_IN(home, &status->homes)
+	FOR_EACH_IN(home, &status->durability.homes)
 		if (numbers_have(&home->servers, core->id))
 			return true;
 	return false;

@@ -1,16 +1,28 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
-#include "cli/commands/durability.h"
 #include "cli/commands/why.h"
-#include "cli/mount/path.h"
 
-#include "common/admin/status/problems.h"
-#include "common/base/mem.h"
-#include "common/server/admin.h"
+#include "common/admin/verbs/server_files.h"
 #include "common/wire/external/nbd_protocol.h"
 #include "common/wire/external/qemu_locks.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+
+#define WAIT_TOLD_MS 3000 /* a shorter wait is no problem yet */
+
+#define LOCATED_SERVER_FIELDS(X) X(ID, id) X(INLINE(server_location), where)
+SCHEMA(located_server, LOCATED_SERVER_FIELDS);
+#define WHY_LOSS_FIELDS(X) \
+	LOCATED_SERVER_FIELDS(X) X(INLINE(lease_loss), loss) X(OBJECT(located_server), taker, OPTIONAL)
+SCHEMA(why_loss, WHY_LOSS_FIELDS);
+#define WHY_WAITER_FIELDS(X) LOCATED_SERVER_FIELDS(X) X(NUMBER, ms)
+SCHEMA(why_waiter, WHY_WAITER_FIELDS);
+
+#define WHY_RESULT_FIELDS(X) \
+	X(INLINE(why_reply), file) X(LIST(why_loss), lost) X(LIST(wait_entry), waits) \
+	X(LIST(why_waiter), waiting, DOC("for each access server its oldest request")) \
+	X(LIST(status_problem), problems, DOC("its lost pages; hung disks and blocked links of its servers"))
+SCHEMA(why_result, WHY_RESULT_FIELDS);
 
 struct verdict {
 	bool silent;      /* only the exit code is wanted */
@@ -28,92 +40,77 @@ static void tell(const struct verdict *v, const char *fmt, ...)
 	va_end(ap);
 }
 
-static double seconds(const json_t *o, const char *key)
+static double seconds(uint64_t ms)
 {
-	return (double)ctl_number(o, key) / 1000;
+	return (double)ms / 1000;
 }
 
-/* Of a server in the answer to "why". */
-static enum server_state state_of(const json_t *server)
+static bool log_waits(const struct why_reply *why)
 {
-	return server_state_named(ctl_text(server, "state"));
-}
-
-static bool log_waits(const json_t *why)
-{
-	return intent_state_of(json_object_get(json_object_get(why, "group"), "log")) == INTENT_WAITS;
+	return why->group.log.state == INTENT_WAITS;
 }
 
 /* --- replicas --- */
 
 /* True if all core servers of the replica answer. */
-static bool say_replica(const json_t *replica, struct verdict *v)
+static bool say_replica(const struct why_replica *replica, struct verdict *v)
 {
-	const json_t *servers = json_object_get(replica, "servers");
-	bool all = json_array_size(servers) > 0;
-	json_t *s;
-	size_t i;
+	bool all = replica->servers.n > 0;
 
-	json_array_foreach(servers, i, s) {
-		if (state_is_not_missed(state_of(s)))
+	FOR_EACH_IN(s, &replica->servers) {
+		if (state_is_not_missed(s->state))
 			continue;
 		all = false;
 		v->wrong++;
 		tell(v,
-		     "- core server %" PRIu64 "%s is %s: its part of the file cannot be reached; start "
+		     "- core server %" PRIu32 "%s is %s: its part of the file cannot be reached; start "
 		     "it, or see its log\n",
-		     ctl_number(s, "id"), ctl_place(s), state_of(s) == SERVER_BLANK ? "blank" : "down");
+		     s->id, why_where(&s->where), s->state == SERVER_BLANK ? "blank" : "down");
 	}
-	if (json_is_true(json_object_get(replica, "stale"))) {
+	if (replica->stale) {
 		v->wrong++;
 		tell(v, "- the replica in %s lags; it is repaired by whoever holds the file, or in the "
-		     "background%s\n",
-		     ctl_text(replica, "site"), all ? "" : " once its servers are back");
+		     "background%s\n", replica->site, all ? "" : " once its servers are back");
 	}
 	return all;
 }
 
-static void say_replicas(const json_t *why, struct verdict *v)
+static void say_replicas(const struct why_reply *why, struct verdict *v)
 {
-	const json_t *list = json_object_get(why, "replicas");
-	const char *first = ctl_text(json_array_get(list, 0), "site"), *reached = NULL;
+	const struct why_replica_list *list = &why->replicas;
 	bool several_sites = false, reached_several = false;
+	const char *reached = NULL;
 	unsigned good = 0;
-	json_t *r;
-	size_t i;
 
-	json_array_foreach(list, i, r) {
-		const char *site = ctl_text(r, "site");
-
-		several_sites |= strcmp(site, first) != 0;
+	FOR_EACH_IN(r, list) {
+		several_sites |= strcmp(r->site, list->at[0]->site) != 0;
 		if (!say_replica(r, v))
 			continue;
 		good++;
-		reached_several |= reached && strcmp(site, reached) != 0;
-		reached = site;
+		reached_several |= reached && strcmp(r->site, reached) != 0;
+		reached = r->site;
 	}
-	if (json_is_true(json_object_get(why, "lost_two_disks"))) {
+	if (why->lost_two_disks) {
 		v->wrong++;
 		tell(v, "- %s lost: distcloud file recover PATH says what is left\n",
-		     json_array_size(list) == REPLICAS ? "two of its three disks are"
-		                                       : "a disk that it needs is");
+		     list->n == REPLICAS ? "two of its three disks are" : "a disk that it needs is");
 		return;
 	}
-	if (json_is_true(json_object_get(why, "crowded"))) {
+	if (why->crowded) {
 		v->wrong++;
 		tell(v, "- it has two replicas in one site, although there are three sites: it moves by "
 		        "itself, once any upgrade is finished\n");
 	}
-	json_array_foreach(json_object_get(why, "alone"), i, r) {
+	FOR_EACH_IN(site, &why->quorums.alone) {
 		v->wrong++;
 		tell(v, "- it was written in %s alone, and needs that site until the other has caught up\n",
-		     json_string_value(r));
+		     site);
 	}
-	if (json_array_size(list) == 0 || good == json_array_size(list))
+	if (list->n == 0 || good == list->n)
 		return;
-	if (log_waits(why) && (good >= 2 || (good > 0 && json_is_true(json_object_get(why, "goes_on")))))
+	if (log_waits(why) && (good >= 2 || (good > 0 && why->goes_on)))
 		return;
-	if (good > 0 && several_sites && json_is_true(json_object_get(why, "goes_on")))
+	if (good > 0 && several_sites && why->goes_on)
 		tell(v, "- its replicas in %s can be reached: by policy, one site goes on alone\n", reached);
 	else if (good < 2)
 		tell(v, "- fewer than two of its replicas are whole and can be reached: parts of it cannot be "
@@ -128,30 +125,29 @@ static void say_replicas(const json_t *why, struct verdict *v)
 
 /* --- leases --- */
 
-static void say_holder(const json_t *why, struct verdict *v)
+static void say_holder(const struct why_reply *why, struct verdict *v)
 {
-	const json_t *holder = json_object_get(why, "holder");
+	const struct why_server *holder = &why->holder;
 
-	if (!holder)
+	if (!why->has.holder)
 		return;
-	tell(v, "- access server %" PRIu64 "%s holds it for writing, in epoch %" PRIu64 "\n",
-	     ctl_number(holder, "id"), ctl_place(holder), ctl_number(why, "epoch"));
-	if (!state_is_not_missed(state_of(holder)) && !log_waits(why)) {
+	tell(v, "- access server %" PRIu32 "%s holds it for writing, in epoch %" PRIu64 "\n",
+	     holder->id, why_where(&holder->where), why->epoch);
+	if (!state_is_not_missed(holder->state) && !log_waits(why)) {
 		v->wrong++;
 		tell(v, "- that server has no session (%s): others have the file as soon as they open it, "
-		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu64
-		     "\n", ctl_text(holder, "state"), ctl_number(holder, "id"));
+		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu32
+		     "\n", FIELD_TEXT_OF(why_server, holder, state), holder->id);
 	}
-	if (json_object_get(why, "asked_back_ms")) {
-		v->wrong += ctl_number(why, "asked_back_ms") > 1000;
-		tell(v, "- somebody else has been waiting for it for %.1f s\n",
-		     seconds(why, "asked_back_ms"));
+	if (why->has.asked_back_ms) {
+		v->wrong += why->asked_back_ms > 1000;
+		tell(v, "- somebody else has been waiting for it for %.1f s\n", seconds(why->asked_back_ms));
 	}
 }
 
-static void say_range(const json_t *lock, struct verdict *v)
+static void say_range(const struct why_lock *lock, struct verdict *v)
 {
-	uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
+	uint64_t start = lock->start, end = lock->end;
 
 	if (start == 0 && end == INT64_MAX)
 		tell(v, "all of it");
@@ -160,101 +156,94 @@ static void say_range(const json_t *lock, struct verdict *v)
 	else
 		tell(v, "its bytes %" PRIu64 " to %" PRIu64, start, end);
 	tell(v, " locked for %s, by %s of ",
-	     json_is_true(json_object_get(lock, "write")) ? "writing" : "reading", ctl_text(lock, "kind"));
+	     lock->write ? "writing" : "reading", FIELD_TEXT_OF(why_lock, lock, kind));
 }
 
 /* Neighbouring bytes have become one lock. */
-static bool is_qemus(const json_t *lock)
+static bool is_qemus(const struct why_lock *lock)
 {
-	const uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
+	const uint64_t start = lock->start, end = lock->end;
 
-	return ctl_is(lock, "kind", "fcntl") && !json_is_true(json_object_get(lock, "write")) &&
+	return lock->kind == WHY_LOCK_FCNTL && !lock->write &&
 	       qemu_lock_byte(start, start) && qemu_lock_byte(end, end) && end - start < QEMU_PERMISSIONS;
 }
 
-static uint64_t server_of(const json_t *lock)
+static void say_lock(const struct why_lock *lock, struct verdict *v)
 {
-	return ctl_number(json_object_get(lock, "holder"), "id");
-}
-
-static void say_lock(const json_t *lock, struct verdict *v)
-{
-	tell(v, "- access server %" PRIu64 "%s has ", server_of(lock),
-	     ctl_place(json_object_get(lock, "holder")));
-	if (ctl_is(lock, "kind", "turn")) {
+	tell(v, "- access server %" PRIu32 "%s has ", lock->holder.id, why_where(&lock->holder.where));
+	if (lock->kind == WHY_LOCK_TURN) {
 		tell(v, "the lock turn: QEMU is opening it there, and other hosts' image locks wait\n");
 		return;
 	}
-	if (nbd_is_seat(ctl_number(lock, "start")))
+	if (nbd_is_seat(lock->start))
 		tell(v, "it open for writing by NBD, for ");
 	else if (is_qemus(lock))
 		tell(v, "it in use with QEMU's image locks, for ");
 	else
 		say_range(lock, v);
-	if (*ctl_text(lock, "guest"))
-		tell(v, "guest %s, ", ctl_text(lock, "guest"));
-	tell(v, "process %" PRIu64 " there\n", ctl_number(lock, "pid"));
+	if (*lock->guest)
+		tell(v, "guest %s, ", lock->guest);
+	tell(v, "process %" PRIu64 " there\n", lock->pid);
 }
 
 /* One sentence for all image locks of a process, and one for a server without a session. */
-static void say_locks(const json_t *why, struct verdict *v)
+static void say_locks(const struct why_reply *why, struct verdict *v)
 {
-	const json_t *locks = json_object_get(why, "locks");
-	uint64_t total = ctl_number(why, "locks_total");
-	json_t *l, *other;
-	size_t i, k;
+	const struct why_lock_list *locks = &why->locks;
+	uint64_t total = why->locks_total;
 
-	json_array_foreach(locks, i, l) {
-		const json_t *holder = json_object_get(l, "holder");
+	for (size_t i = 0; i < locks->n; i++) {
+		const struct why_lock *l = locks->at[i];
+		const struct why_server *holder = &l->holder;
 		bool said = false, last = true;
 
-		json_array_foreach(locks, k, other) {
-			if (server_of(other) != server_of(l))
+		for (size_t k = 0; k < locks->n; k++) {
+			const struct why_lock *other = locks->at[k];
+
+			if (other->holder.id != l->holder.id)
 				continue;
-			said |= k < i && is_qemus(l) && is_qemus(other) &&
-			        ctl_number(other, "pid") == ctl_number(l, "pid");
+			said |= k < i && is_qemus(l) && is_qemus(other) && other->pid == l->pid;
 			last &= k <= i;
 		}
 		if (!said)
 			say_lock(l, v);
-		if (!last || state_is_not_missed(state_of(holder)))
+		if (!last || state_is_not_missed(holder->state))
 			continue;
 		v->wrong++;
-		tell(v, "- access server %" PRIu64 " has no session (%s): its locks go to whoever asks "
-		        "for them\n", server_of(l), ctl_text(holder, "state"));
+		tell(v, "- access server %" PRIu32 " has no session (%s): its locks go to whoever asks "
+		        "for them\n", l->holder.id, FIELD_TEXT_OF(why_server, holder, state));
 	}
-	if (total > json_array_size(locks))
-		tell(v, "- and %" PRIu64 " other locks\n", total - json_array_size(locks));
+	if (total > locks->n)
+		tell(v, "- and %" PRIu64 " other locks\n", total - locks->n);
 }
 
-static void say_unclean(const json_t *why, struct verdict *v)
+static void say_unclean(const struct why_reply *why, struct verdict *v)
 {
-	const json_t *by = json_object_get(why, "lost_by");
+	const struct why_server *by = &why->lost_by;
 
-	if (!json_is_true(json_object_get(why, "unclean")) || log_waits(why))
+	if (!why->unclean || log_waits(why))
 		return;
 	v->wrong++;
-	if (by)
-		tell(v, "- access server %" PRIu64 "%s held it for writing when its session ended, and may "
+	if (why->has.lost_by)
+		tell(v, "- access server %" PRIu32 "%s held it for writing when its session ended, and may "
 		     "come back to it: opening the file recovers it at once, otherwise that happens in "
-		     "%.0f s\n",
-		     ctl_number(by, "id"), ctl_place(by), seconds(why, "recovered_in_ms"));
+		     "%.0f s\n", by->id, why_where(&by->where), seconds(why->recovered_in_ms));
 	else
 		tell(v, "- its writer's session ended: opening the file recovers it at once, otherwise that "
 		     "happens in the background\n");
 }
 
 /* That is no fault, but it looks like one where a snapshot was moved into a disk's place. */
-static void say_snapshot(const json_t *why, const struct verdict *v)
+static void say_snapshot(const struct why_reply *why, const struct verdict *v)
 {
-	if (json_is_true(json_object_get(why, "snapshot")))
+	if (why->snapshot)
 		tell(v, "- it is a snapshot, so it can never be written, whatever its name and mode: "
 		        "distcloud clone PATH NEW makes a writable copy at once\n");
 }
 
-static void say_damaged(const json_t *why, struct verdict *v)
+static void say_damaged(const struct why_reply *why, struct verdict *v)
 {
-	if (!json_is_true(json_object_get(why, "damaged")))
+	if (!why->damaged)
 		return;
 	v->wrong++;
 	tell(v, "- it has gaps since the catalog was restored or its origin lost data, so reading it gives "
@@ -262,76 +251,69 @@ static void say_damaged(const json_t *why, struct verdict *v)
 	        "distcloud file recover --accept-loss PATH\n");
 }
 
-static void say_durability(const json_t *why, struct verdict *v)
+static void say_durability(const struct why_reply *why, struct verdict *v)
 {
-	const json_t *group = json_object_get(why, "group"), *log = json_object_get(group, "log");
-	char *text;
+	const struct file_group *group = &why->group;
 
-	if (!log)
+	if (!group->has.log)
 		return;
-	text = durability_log_state(log);
-	tell(v, "- it has local durability, by %s: %s\n", ctl_text(group, "path"), text);
-	mem_free(text);
+	tell(v, "- it has local durability, by %s: %s\n", group->setting.path,
+	     durability_log_state(&group->log));
 	if (!log_waits(why))
 		return;
 	v->wrong++;
-	text = durability_choices(group, log);
-	tell(v, "- %s\n", text);
-	mem_free(text);
+	tell(v, "- %s\n", durability_choices(&group->setting, &group->log));
 }
 
 /* --- its project --- */
 
 /* From 95 % on, as status warns: what writers have not reported yet is not in the usage. */
-static bool is_nearly_used(const json_t *project, const char *used, const char *quota)
+static bool is_nearly_used(uint64_t used, uint64_t quota)
 {
-	const uint64_t most = ctl_number(project, quota);
-
-	return most && ctl_number(project, used) >= most - most / 20;
+	return quota && used >= quota - quota / 20;
 }
 
-static void say_quotas(const json_t *project, struct verdict *v)
+static void say_quotas(const struct why_project *project, struct verdict *v)
 {
-	const char *name = ctl_text(project, "name");
+	const char *name = project->name;
 
-	if (is_nearly_used(project, "bytes", "quota_bytes")) {
+	if (is_nearly_used(project->bytes, project->quota_bytes)) {
 		v->wrong++;
 		tell(v, "- project %s has used %s of its quota of %s, and at the limit a write that needs a "
 		        "new page gets ENOSPC: delete files, or raise it with distcloud project set %s "
-		        "--quota SIZE\n", name, ctl_size_text(ctl_number(project, "bytes")),
-		     ctl_size_text(ctl_number(project, "quota_bytes")), name);
+		        "--quota SIZE\n", name, ctl_size_text(project->bytes),
+		     ctl_size_text(project->quota_bytes), name);
 	}
-	if (is_nearly_used(project, "files", "files_max")) {
+	if (is_nearly_used(project->files, project->files_max)) {
 		v->wrong++;
 		tell(v, "- project %s has %" PRIu64 " of its %" PRIu64 " files, and at the limit a new one "
 		        "gets ENOSPC: delete files, or raise it with distcloud project set %s --files NUMBER\n",
-		     name, ctl_number(project, "files"), ctl_number(project, "files_max"), name);
+		     name, project->files, project->files_max, name);
 	}
 }
 
 /* Each such wait is too short to be listed. A limit is no fault, so it does not change the exit code. */
-static bool say_limit(const json_t *project, const struct verdict *v)
+static bool say_limit(const struct why_project *project, const struct verdict *v)
 {
-	const uint64_t permille = ctl_number(project, "throttled_permille");
+	const uint64_t permille = project->throttled_permille;
 
 	if (permille)
 		tell(v, "- reads and writes of project %s wait for its limit %.1f %% of the time: distcloud "
-		        "project set changes --iops and --rate\n", ctl_text(project, "name"),
-		     (double)permille / 10);
+		        "project set changes --iops and --rate\n", project->name, (double)permille / 10);
 	return permille > 0;
 }
 
 /* --- what access servers lost --- */
 
-static void say_lost(const json_t *lost, struct verdict *v)
+static void say_lost(const struct why_loss *lost, struct verdict *v)
 {
-	uint64_t by = ctl_number(lost, "by"), handles = ctl_number(lost, "handles");
+	const server_id_t by = lost->loss.by;
+	const uint64_t handles = lost->loss.handles;
 
-	tell(v, "- access server %" PRIu64 "%s lost it %.1f s ago, in epoch %" PRIu64 ": %s",
-	     ctl_number(lost, "id"), ctl_place(lost), seconds(lost, "ms_ago"),
-	     ctl_number(lost, "epoch"), ctl_text(lost, "why"));
+	tell(v, "- access server %" PRIu32 "%s lost it %.1f s ago, in epoch %" PRIu64 ": %s",
+	     lost->id, why_where(&lost->where), seconds(lost->loss.ms_ago), lost->loss.epoch, lost->loss.why);
 	if (by)
-		tell(v, " (access server %" PRIu64 "%s)", by, ctl_place(json_object_get(lost, "taker")));
+		tell(v, " (access server %" PRIu32 "%s)", by, why_where(&lost->taker.where));
 	if (handles == 0) {
 		tell(v, "; no handle of then is open any more\n");
 		return;
@@ -343,149 +325,98 @@ static void say_lost(const json_t *lost, struct verdict *v)
 
 /* --- what access servers and the cluster's health say --- */
 
-static void say_waiting(const json_t *waiting, struct verdict *v)
+static void say_waiting(const struct why_waiter *waiting, struct verdict *v)
 {
 	v->wrong++;
-	tell(v, "- a program on access server %" PRIu64 "%s has been waiting for it for %.1f s\n",
-	     ctl_number(waiting, "id"), ctl_place(waiting), seconds(waiting, "ms"));
+	tell(v, "- a program on access server %" PRIu32 "%s has been waiting for it for %.1f s\n",
+	     waiting->id, why_where(&waiting->where), seconds(waiting->ms));
 }
 
-static void say_problem(const json_t *problem, struct verdict *v)
+static void say_problem(const struct status_problem *problem, struct verdict *v)
 {
 	v->wrong++;
-	tell(v, "- %s: %s\n", ctl_text(problem, "text"), ctl_text(problem, "remedy"));
+	tell(v, "- %s: %s\n", problem->text, problem->remedy);
 }
 
-static void append_from(json_t *list, json_t *entry, const struct status_server *server)
+/* Adds what all access servers that answer have lost and wait for, and the guests of their locks. */
+static void ask_access_servers(struct ctl *c, const struct cluster_status *status, struct why_result *r)
 {
-	json_object_set_new(entry, "id", json_integer(server->id));
-	json_object_set_new(entry, "site", json_string(server->site));
-	json_array_append_new(list, entry);
-}
+	struct access_file_request which = {.ino = r->file.ino, .has.pids = true};
+	const struct why_lock_list *locks = &r->file.locks;
+	struct access_file answer;
 
-static json_t *pids_of(const json_t *locks)
-{
-	json_t *pids = json_array(), *lock;
-	size_t i;
-
-	json_array_foreach(locks, i, lock)
-		json_array_append(pids, json_object_get(lock, "pid"));
-	return pids;
-}
-
-static void name_guests(const json_t *locks, const struct status_server *server, const json_t *guests)
-{
-	json_t *lock;
-	size_t i;
-
-	json_array_foreach(locks, i, lock)
-		if (server_of(lock) == server->id && json_string_length(json_array_get(guests, i)))
-			json_object_set(lock, "guest", json_array_get(guests, i));
-}
-
-/* Adds "lost": [{"id", "site", and as the server tells}] and "waiting": [{"id", "site", "ms"}], of all access
- * servers that answer, and the "guest" of their locks. */
-static void ask_access_servers(struct ctl *c, const struct cluster_status *status, json_t *why)
-{
-	json_t *lost = json_array(), *waiting = json_array(), *which, *answer;
-
-	which = json_pack("{s:I, s:o}", "ino", (json_int_t)ctl_number(why, "ino"), "pids",
-	                  pids_of(json_object_get(why, "locks")));
+	FOR_EACH_IN(lock, locks)
+		numbers_append(ctl_arena(), &which.pids, lock->pid);
 	FOR_EACH_IN(s, &status->servers) {
 		if (s->kind != SERVER_ACCESS || !state_is_not_missed(s->state))
 			continue;
 		ask_connect(c->ask, s->id, s->addr); /* for the waits */
-		answer = ctl_ask_server(c, s, "file", which);
-		name_guests(json_object_get(why, "locks"), s, json_object_get(answer, "guests"));
-		if (json_object_get(answer, "lost"))
-			append_from(lost, json_incref(json_object_get(answer, "lost")), s);
-		if (ctl_number(answer, "waiting_ms") >= WAIT_TOLD_MS)
-			append_from(waiting, json_pack("{s:O}", "ms", json_object_get(answer, "waiting_ms")),
-			            s);
-		json_decref(answer);
+		if (!CALL_SERVER(c, s, access_file, &which, &answer))
+			continue;
+		for (size_t i = 0; i < MIN(locks->n, answer.guests.n); i++)
+			if (locks->at[i]->holder.id == s->id)
+				locks->at[i]->guest = answer.guests.at[i];
+		if (answer.has.lost)
+			LIST_NEW(ctl_arena(), &r->lost, .id = s->id, .loss = answer.lost,
+			         .taker.id = answer.lost.by);
+		if (answer.waiting_ms >= WAIT_TOLD_MS)
+			LIST_NEW(ctl_arena(), &r->waiting, .id = s->id, .ms = answer.waiting_ms);
 	}
-	json_object_set_new(why, "lost", lost);
-	json_object_set_new(why, "waiting", waiting);
-	json_decref(which);
 }
 
-static void add_places(const struct cluster_status *status, json_t *why)
+static void add_places(const struct cluster_status *status, struct why_result *r)
 {
-	json_t *one, *s;
-	size_t i, k;
-
-	json_array_foreach(json_object_get(why, "replicas"), i, one)
-		json_array_foreach(json_object_get(one, "servers"), k, s) {
-			json_object_set(s, "site", json_object_get(one, "site"));
-			why_add_place(s, status);
+	FOR_EACH_IN(replica, &r->file.replicas)
+		FOR_EACH_IN(s, &replica->servers) {
+			FIELD_SET(&s->where, site, replica->site);
+			why_locate(&s->where, s->id, status);
 		}
-	json_array_foreach(json_object_get(why, "locks"), i, one)
-		why_add_place(json_object_get(one, "holder"), status);
-	json_array_foreach(json_object_get(why, "waiting"), i, one)
-		why_add_place(one, status);
-	json_array_foreach(json_object_get(why, "lost"), i, one) {
-		why_add_place(one, status);
-		if (ctl_number(one, "by"))
-			json_object_set_new(one, "taker", json_pack("{s:O}", "id", json_object_get(one, "by")));
-		why_add_place(json_object_get(one, "taker"), status);
+	FOR_EACH_IN(lock, &r->file.locks)
+		why_locate(&lock->holder.where, lock->holder.id, status);
+	FOR_EACH_IN(s, &r->waiting)
+		why_locate(&s->where, s->id, status);
+	FOR_EACH_IN(s, &r->lost) {
+		why_locate(&s->where, s->id, status);
+		why_locate(&s->taker.where, s->taker.id, status);
 	}
-	why_add_place(json_object_get(why, "holder"), status);
-	why_add_place(json_object_get(why, "lost_by"), status);
+	why_locate(&r->file.holder.where, r->file.holder.id, status);
+	why_locate(&r->file.lost_by.where, r->file.lost_by.id, status);
 }
 
-/* True if the list has that server, and it has a session: what else may be wrong with it was not said yet. */
-static bool has_up(const json_t *servers, uint64_t id)
+/* True if the server has a replica of the file, holds it, or has a program that waits for it. One without a
+ * session does not count, since what is wrong with it has been said. */
+static bool is_involved(const struct why_result *r, server_id_t id)
 {
-	json_t *s;
-	size_t i;
-
-	json_array_foreach(servers, i, s)
-		if (ctl_number(s, "id") == id)
-			return !json_object_get(s, "state") || state_is_not_missed(state_of(s));
-	return false;
-}
-
-/* True if the server has a replica of the file, holds it, or has a program that waits for it. */
-static bool is_involved(const json_t *why, uint64_t id)
-{
-	const json_t *holder = json_object_get(why, "holder");
-	json_t *r;
-	size_t i;
-
-	json_array_foreach(json_object_get(why, "replicas"), i, r)
-		if (has_up(json_object_get(r, "servers"), id))
+	FOR_EACH_IN(replica, &r->file.replicas)
+		FOR_EACH_IN(s, &replica->servers)
+			if (s->id == id && state_is_not_missed(s->state))
+				return true;
+	FOR_EACH_IN(s, &r->waiting)
+		if (s->id == id)
 			return true;
-	return (ctl_number(holder, "id") == id && state_is_not_missed(state_of(holder))) ||
-	       has_up(json_object_get(why, "waiting"), id);
+	return r->file.holder.id == id && state_is_not_missed(r->file.holder.state);
 }
 
-/* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
+/* Adds the problems of the status that are about its data, or keep replicas from the servers that are
  * involved. Also its interrupted rollback; a leader of 0.3.0 tells that only of the first such disk. */
-static void add_problems(const struct cluster_status *status, json_t *why)
+static void add_problems(const struct cluster_status *status, struct why_result *r)
 {
-	const bool interrupted = json_is_true(json_object_get(why, "rollback_interrupted"));
-	json_t *list = json_array();
-
 	FOR_EACH_IN(p, &status->problems)
-		if (p->about == ABOUT_DATA &&
-		    (p->ino == ctl_number(why, "ino") || is_involved(why, p->server) ||
-		     (p->peer && is_involved(why, p->peer))))
-			json_array_append_new(list, TO_JSON(status_problem, p));
+		if (p->about == ABOUT_DATA && (p->ino == r->file.ino || is_involved(r, p->server) ||
+		                               (p->peer && is_involved(r, p->peer))))
+			LIST_APPEND(ctl_arena(), &r->problems, p);
 	FOR_EACH_IN(p, &status->checks)
 		if (p->code == PROBLEM_ROLLBACK_INTERRUPTED &&
-		    (interrupted || p->ino == ctl_number(why, "ino")))
-			json_array_append_new(list, TO_JSON(status_problem, p));
-	json_object_set_new(why, "problems", list);
+		    (r->file.rollback_interrupted || p->ino == r->file.ino))
+			LIST_APPEND(ctl_arena(), &r->problems, p);
 }
 
-static enum ctl_exit say(const json_t *why, bool silent)
+static enum ctl_exit say(const struct why_result *r, bool silent)
 {
-	const json_t *project = json_object_get(why, "project");
+	const struct why_reply *why = &r->file;
 	struct verdict v = {.silent = silent};
-	json_t *one;
-	size_t i;
 
-	tell(&v, "%s, inode %" PRIu64 ":\n", ctl_text(why, "path"), ctl_number(why, "ino"));
+	tell(&v, "%s, inode %" PRIu64 ":\n", why->path, why->ino);
 	say_snapshot(why, &v);
 	say_damaged(why, &v);
 	say_replicas(why, &v);
@@ -493,19 +424,19 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	say_locks(why, &v);
 	say_unclean(why, &v);
 	say_durability(why, &v);
-	json_array_foreach(json_object_get(why, "lost"), i, one)
+	FOR_EACH_IN(one, &r->lost)
 		say_lost(one, &v);
-	json_array_foreach(json_object_get(why, "waiting"), i, one)
+	FOR_EACH_IN(one, &r->waiting)
 		say_waiting(one, &v);
 	if (!silent)
-		why_print_waits(why);
-	v.wrong += why_wrong_waits(why);
-	json_array_foreach(json_object_get(why, "problems"), i, one)
+		why_print_waits(&(struct path_waits){.waits = r->waits});
+	FOR_EACH_IN(one, &r->waits)
+		v.wrong += one->fault && one->ms >= WAIT_TOLD_MS;
+	FOR_EACH_IN(one, &r->problems)
 		say_problem(one, &v);
-	say_quotas(project, &v);
-	if (!say_limit(project, &v) && v.wrong == 0)
-		tell(&v, "- nothing %sis wrong with it\n",
-		     json_is_true(json_object_get(why, "snapshot")) ? "else " : "");
+	say_quotas(&why->project, &v);
+	if (!say_limit(&why->project, &v) && v.wrong == 0)
+		tell(&v, "- nothing %sis wrong with it\n", why->snapshot ? "else " : "");
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
 }
 
@@ -519,54 +450,50 @@ static struct cluster_status *status_or_empty(struct ctl *c)
 
 /* The leader does not answer, or does not know the path. A request may wait all the same, such as the one that
  * creates the file. */
-static void say_without_catalog(struct ctl *c, bool leader, const char *path, json_t *args)
+static void say_without_catalog(struct ctl *c, bool leader, const char *path)
 {
-	json_t *why = json_pack("{s:o}", "path", admin_path(path));
-	struct cluster_status *status = leader ? status_or_empty(c) : NULL;
+	struct path_waits all = {.path = path};
 	bool known;
 
 	if (leader)
-		why_ask_all(c, status, args, why);
+		all.waits = why_ask_all(c, status_or_empty(c), path, &(struct why_reply){0});
 	else
-		why_ask_here(c, args, why);
-	known = json_array_size(json_object_get(why, leader ? "waits" : "asked")) > 0;
+		why_ask_here(c, &all);
+	known = all.waits.n > 0 || all.asked.n > 0;
 	if (known && c->json) {
-		(void)ctl_print_json(why);
+		(void)PRINT_JSON(path_waits, &all);
 	} else if (known) {
 		printf("%s:\n", ctl_shown(path));
-		why_print_waits(why);
+		why_print_waits(&all);
 	}
-	json_decref(why);
 }
 
 static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 {
-	char *path = ctl_datastore_path(given);
-	json_t *args = ctl_path_args(path), *why = NULL;
-	int rc = ctl_ask_leader(c, "why", args, &why);
-	enum ctl_exit code = CTL_FAILED;
+	const struct path_request which = {.path = file_path_argument(given), .has.path = true};
+	struct why_result r = {0};
+	struct admin_refusal refusal;
+	const int rc = TRY_LEADER(c, why, &which, &r.file, &refusal);
+	struct cluster_status *status;
+	enum ctl_exit code;
 
 	if (rc == -EREMOTEIO)
-		fail("%s: %s", ctl_shown(given), ctl_text(why, "error"));
-	if (rc == 0) {
-		struct cluster_status *status = status_or_empty(c);
-
-		ask_access_servers(c, status, why);
-		why_ask_all(c, status, args, why);
-		add_places(status, why);
-		/* A healthy cluster has no bad page, and a member may not ask for them. */
-		if (status->problems.n > 0 && !status_section(status, "project"))
-			ctl_add_bad_pages(c, status, ctl_number(why, "ino"));
-		add_problems(status, why);
-		code = say(why, c->json);
-		if (c->json && ctl_print_json(why) != CTL_OK)
-			code = CTL_FAILED;
-	} else {
-		say_without_catalog(c, rc == -EREMOTEIO, path, args);
+		fail("%s: %s", ctl_shown(given), refusal.error);
+	if (rc < 0) {
+		say_without_catalog(c, rc == -EREMOTEIO, which.path);
+		return CTL_FAILED;
 	}
-	json_decref(args);
-	json_decref(why);
-	mem_free(path);
+	status = status_or_empty(c);
+	ask_access_servers(c, status, &r);
+	r.waits = why_ask_all(c, status, which.path, &r.file);
+	add_places(status, &r);
+	/* A healthy cluster has no bad page, and a member may not ask for them. */
+	if (status->problems.n > 0 && !status_section(status, "project"))
+		ctl_add_bad_pages(c, status, r.file.ino);
+	add_problems(status, &r);
+	code = say(&r, c->json);
+	if (c->json && PRINT_JSON(why_result, &r) != CTL_OK)
+		code = CTL_FAILED;
 	return code;
 }
 
@@ -586,5 +513,7 @@ const struct command command_why = {
 	.help = why_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULTS({schema_why_result, NULL},
+	                   {schema_path_waits, "If the path does not exist, or without a leader"}),
 	.run = ctl_why,
 };

@@ -1,16 +1,23 @@
 /* Between why.c and why_waits.c. */
 #pragma once
 
-#include "cli/commands/commands.h"
+#include "cli/commands/durability.h"
+#include "common/admin/verbs/why.h"
 
-#define WAIT_TOLD_MS 3000 /* a shorter wait is no problem yet */
+#define ASKED_SERVER_FIELDS(X) X(ID, id) X(TEXT, site) X(TEXT, addr) X(FLAG, session)
+SCHEMA(asked_server, ASKED_SERVER_FIELDS);
 
-/* Gives an object with the "id" of a server that server's "site" and "host", if the status has them. */
-void why_add_place(json_t *server, const struct cluster_status *status);
-/* Adds "waits": the requests that wait for the path in `args`, or for the inode in `why`, on all access servers
- * of the status. Each entry has the "id" and the place of its server. */
-void why_ask_all(struct ctl *c, const struct cluster_status *status, json_t *args, json_t *why);
-/* Without a leader: asks the access servers of this machine. Adds "waits", "other_waits" and "asked". */
-void why_ask_here(struct ctl *c, json_t *args, json_t *why);
-void why_print_waits(const json_t *why);
-unsigned why_wrong_waits(const json_t *why); /* how many of "waits" are problems */
+#define PATH_WAITS_FIELDS(X) \
+	X(PATH, path) X(LIST(wait_entry), waits) \
+	X(LIST(wait_entry), other_waits, OPTIONAL, DOC("without a leader")) \
+	X(LIST(asked_server), asked, OPTIONAL, DOC("without a leader"))
+SCHEMA(path_waits, PATH_WAITS_FIELDS);
+
+/* Sets the site and the host of a server, if the status has them. */
+void why_locate(struct server_location *where, server_id_t id, const struct cluster_status *status);
+const char *why_where(const struct server_location *where); /* as ctl_server_place() */
+/* The requests that wait for the path, or for the inode of `why`, on all access servers of the status. */
+struct wait_entry_list why_ask_all(struct ctl *c, const struct cluster_status *status, const char *path,
+                                   const struct why_reply *why);
+void why_ask_here(struct ctl *c, struct path_waits *out); /* without a leader: those of this machine */
+void why_print_waits(const struct path_waits *all);

@@ -4,183 +4,157 @@
 #include "cli/commands/why.h"
 
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 
-void why_add_place(json_t *server, const struct cluster_status *status)
+void why_locate(struct server_location *where, server_id_t id, const struct cluster_status *status)
 {
-	const struct status_server *s = status_find(status, ctl_number(server, "id"));
+	const struct status_server *s = status_find(status, id);
 
-	if (!server || !s)
-		return;
-	json_object_set_new(server, "site", json_string(s->site));
-	if (s->has.host || s->has.machine)
-		admin_put_text(server, "host", server_host(s));
+	if (s)
+		FIELD_SET(where, site, s->site);
+	if (s && (s->has.host || s->has.machine))
+		FIELD_SET(where, host, server_host(s));
+}
+
+const char *why_where(const struct server_location *where)
+{
+	return ctl_server_place(&(struct status_server){.machine = where->has.host ? where->host : "",
+	                                                .site = where->has.site ? where->site : ""});
 }
 
 /* The access server that waits for a lease may not know who has it, or may remember an earlier holder. */
-static void name_holder(json_t *wait, const json_t *why)
+static void name_holder(struct wait_entry *wait, const struct why_reply *why)
 {
-	const json_int_t holder = (json_int_t)ctl_number(json_object_get(why, "holder"), "id");
+	const server_id_t holder = why->holder.id;
 
-	if (strcmp(ctl_text(wait, "reason"), "lease") != 0 || ctl_number(wait, "ino") != ctl_number(why, "ino"))
+	if (strcmp(wait->reason, "lease") != 0 || wait->ino != why->ino || !holder || holder == wait->id)
 		return;
-	if (holder && (uint64_t)holder != ctl_number(wait, "id"))
-		json_object_set_new(
-			wait, "servers",
-			json_pack("[{s:I, s:s, s:s}]", "id", holder, "kind", "access", "state", ""));
+	FIELD_CLEAR(wait, servers);
+	LIST_NEW(ctl_arena(), &wait->servers, .id = holder, .kind = server_kind_name(SERVER_ACCESS),
+	         .state = "");
 }
 
-static void take_waits(json_t *why, const char *key, const json_t *answer, const struct status_server *server,
-                       const struct cluster_status *status)
+static void take_waits(struct wait_entry_list *all, const struct wait_entry_list *told,
+                       const struct status_server *server)
 {
-	json_t *wait, *culprit;
-	size_t i, k;
-
-	json_array_foreach(json_object_get(answer, key), i, wait) {
-		json_object_set_new(wait, "id", json_integer(server->id));
-		json_object_set_new(wait, "site", json_string(server->site));
-		why_add_place(wait, status);
-		name_holder(wait, why);
-		json_array_foreach(json_object_get(wait, "servers"), k, culprit)
-			why_add_place(culprit, status);
-		json_array_append(json_object_get(why, key), wait);
+	FOR_EACH_IN(wait, told) {
+		wait->id = server->id;
+		FIELD_SET(&wait->where, site, server->site);
+		LIST_APPEND(ctl_arena(), all, wait);
 	}
 }
 
-struct asking {
-	const struct cluster_status *status;
-	json_t *why;
-};
-
-static void on_answer(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
+static void on_answer(struct ctl *c UNUSED, const struct status_server *server, struct waits_reply *answer,
+                      void *all)
 {
-	const struct asking *a = ctx;
-
-	take_waits(a->why, "waits", answer, server, a->status);
+	if (answer)
+		take_waits(all, &answer->waits, server);
 }
 
 /* Servers without a session are asked too: all their requests wait. */
-void why_ask_all(struct ctl *c, const struct cluster_status *status, json_t *args, json_t *why)
+struct wait_entry_list why_ask_all(struct ctl *c, const struct cluster_status *status, const char *path,
+                                   const struct why_reply *why)
 {
-	json_object_set_new(why, "waits", json_array());
-	admin_put(args, "ino", ctl_number(why, "ino"));
-	ctl_ask_all(c, &status->servers, SERVER_ACCESS, "waits", args, on_answer,
-	            &(struct asking){status, why});
+	const struct file_request which = {.path = path, .ino = why->ino, .has = {.path = true, .ino = true}};
+	struct wait_entry_list all = {0};
+
+	CALL_ALL(c, &status->servers, SERVER_ACCESS, waits, &which, on_answer, &all);
+	FOR_EACH_IN(wait, &all) {
+		why_locate(&wait->where, wait->id, status);
+		name_holder(wait, why);
+		FOR_EACH_IN(culprit, &wait->servers)
+			why_locate(&culprit->where, culprit->id, status);
+	}
+	return all;
 }
 
 /* --- without a leader --- */
 
-static void ask_configured(struct ctl *c, const struct config *own, json_t *args, json_t *why)
+static void ask_configured(struct ctl *c, const struct config *own, struct path_waits *out)
 {
-	json_t *server = json_object(), *answer;
-	struct status_server entry = {.id = own->id, .addr = own->listen};
+	struct arena *a = ctl_arena();
+	const char *site = arena_utf8(a, config_site_name(own, own->own_site));
+	const struct status_server s = {.id = own->id, .addr = arena_text(a, own->listen),
+	                                .site = c->json ? site : arena_text(a, ctl_shown(site))};
+	const struct file_request which = {.path = out->path, .has.path = true};
+	struct waits_reply answer;
 
-	admin_put(server, "id", own->id);
-	admin_put_text(server, "site", config_site_name(own, own->own_site));
-	ctl_escape_answer(c, server);
-	admin_put_text(server, "addr", own->listen);
-	entry.site = ctl_text(server, "site");
-	answer = ctl_ask_server(c, &entry, "waits", args);
-	if (json_object_get(answer, "session")) {
-		take_waits(why, "waits", answer, &entry, NULL);
-		take_waits(why, "other_waits", answer, &entry, NULL);
-		json_object_set(server, "session", json_object_get(answer, "session"));
-		json_array_append(json_object_get(why, "asked"), server);
-	}
-	json_decref(answer);
-	json_decref(server);
+	if (!CALL_SERVER(c, &s, waits, &which, &answer))
+		return;
+	take_waits(&out->waits, &answer.waits, &s);
+	take_waits(&out->other_waits, &answer.other_waits, &s);
+	LIST_NEW(a, &out->asked, .id = s.id, .site = s.site, .addr = s.addr, .session = answer.session);
 }
 
 /* `name` is that of a line in [machine], or of a file beside the configuration. */
-static void ask_named(struct ctl *c, const char *name, json_t *args, json_t *why)
+static void ask_named(struct ctl *c, const char *name, struct path_waits *out)
 {
 	struct config *own = mem_new(sizeof(*own));
 	char file[CONFIG_PATH_MAX], wrong[512];
 
 	config_find_file(c->config_path, name, file);
 	if (config_load_server(own, file, name, SERVER_ACCESS, wrong, sizeof(wrong)) == 0)
-		ask_configured(c, own, args, why);
+		ask_configured(c, own, out);
 	mem_free(own);
 }
 
-void why_ask_here(struct ctl *c, json_t *args, json_t *why)
+void why_ask_here(struct ctl *c, struct path_waits *out)
 {
 	const struct config *config = c->config;
 	unsigned lines = 0;
 
-	json_object_set_new(why, "asked", json_array());
-	json_object_set_new(why, "waits", json_array());
-	json_object_set_new(why, "other_waits", json_array());
+	out->has.other_waits = true;
 	for (unsigned i = 0; i < config->servers; i++)
 		if (config->here[i].kind == SERVER_ACCESS) {
-			ask_named(c, config->here[i].name, args, why);
+			ask_named(c, config->here[i].name, out);
 			lines++;
 		}
 	if (config->kind == SERVER_ACCESS)
-		ask_configured(c, config, args, why);
+		ask_configured(c, config, out);
 	else if (lines == 0)
-		ask_named(c, "access", args, why);
+		ask_named(c, "access", out);
 }
 
 /* --- printing --- */
 
-static void print_culprit(const json_t *culprit, bool first)
+static void print_culprit(const struct awaited_server *culprit, bool first)
 {
-	printf("%s %s server %" PRIu64 "%s", first ? ":" : ",", ctl_text(culprit, "kind"),
-	       ctl_number(culprit, "id"), ctl_place(culprit));
-	if (*ctl_text(culprit, "state"))
-		printf(" (%s)", ctl_text(culprit, "state"));
+	printf("%s %s server %" PRIu32 "%s", first ? ":" : ",", culprit->kind,
+	       culprit->id, why_where(&culprit->where));
+	if (*culprit->state)
+		printf(" (%s)", culprit->state);
 }
 
-static void print_wait(const json_t *wait)
+static void print_wait(const struct wait_entry *wait)
 {
-	const uint64_t requests = ctl_number(wait, "requests");
-	json_t *culprit;
-	size_t i;
+	const uint64_t requests = wait->requests;
 
-	printf("- %s", ctl_text(wait, "op"));
-	if (*ctl_text(wait, "path"))
-		printf(" of %s", ctl_text(wait, "path"));
-	else if (ctl_number(wait, "ino"))
-		printf(" of inode %" PRIu64, ctl_number(wait, "ino"));
-	printf(" on access server %" PRIu64 "%s has waited %.1f s", ctl_number(wait, "id"), ctl_place(wait),
-	       (double)ctl_number(wait, "ms") / 1000);
+	printf("- %s", wait->op);
+	if (*wait->path)
+		printf(" of %s", wait->path);
+	else if (wait->ino)
+		printf(" of inode %" PRIu64, wait->ino);
+	printf(" on access server %" PRIu32 "%s has waited %.1f s", wait->id, why_where(&wait->where),
+	       (double)wait->ms / 1000);
 	if (requests > 1)
 		printf(" (the oldest of %" PRIu64 " requests)", requests);
-	printf("\n  %s: it waits for %s", ctl_text(wait, "reason"), ctl_text(wait, "text"));
-	json_array_foreach(json_object_get(wait, "servers"), i, culprit)
-		print_culprit(culprit, i == 0);
-	printf("\n  to do: %s\n", ctl_text(wait, "remedy"));
+	printf("\n  %s: it waits for %s", wait->reason, wait->text);
+	FOR_EACH_IN(culprit, &wait->servers)
+		print_culprit(culprit, culprit == wait->servers.at[0]);
+	printf("\n  to do: %s\n", wait->remedy);
 }
 
-void why_print_waits(const json_t *why)
+void why_print_waits(const struct path_waits *all)
 {
-	json_t *one;
-	size_t i;
-
-	json_array_foreach(json_object_get(why, "asked"), i, one)
-		printf("- access server %" PRIu64 " in %s, on this machine, has %s\n", ctl_number(one, "id"),
-	               ctl_text(one, "site"),
-	               json_is_true(json_object_get(one, "session"))
-	                       ? "a valid session"
-	                       : "no valid session: it serves nothing until it reaches a leader");
-	json_array_foreach(json_object_get(why, "waits"), i, one)
-		print_wait(one);
-	if (json_array_size(json_object_get(why, "other_waits")) > 0)
+	FOR_EACH_IN(s, &all->asked)
+		printf("- access server %" PRIu32 " in %s, on this machine, has %s\n", s->id, s->site,
+		       s->session ? "a valid session"
+		                  : "no valid session: it serves nothing until it reaches a leader");
+	FOR_EACH_IN(wait, &all->waits)
+		print_wait(wait);
+	if (all->other_waits.n > 0)
 		printf("requests for other files, or for files whose path is not cached:\n");
-	json_array_foreach(json_object_get(why, "other_waits"), i, one)
-		print_wait(one);
-}
-
-unsigned why_wrong_waits(const json_t *why)
-{
-	unsigned n = 0;
-	json_t *wait;
-	size_t i;
-
-	json_array_foreach(json_object_get(why, "waits"), i, wait)
-		n += json_is_true(json_object_get(wait, "fault")) && ctl_number(wait, "ms") >= WAIT_TOLD_MS;
-	return n;
+	FOR_EACH_IN(wait, &all->other_waits)
+		print_wait(wait);
 }

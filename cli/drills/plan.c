@@ -128,7 +128,7 @@ static const struct status_home *home_around(const struct cluster_status *status
 {
 	const char *site = status_lookup(status, server)->site;
 
-	FOR_EACH_IN(home, &status->homes)
+	FOR_EACH_IN(home, &status->durability.homes)
 		for (unsigned k = 0; k < home->servers.n; k++)
 			if (strcmp(status_lookup(status, home->servers.at[k])->site, site) == 0)
 				return home;

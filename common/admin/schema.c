@@ -277,6 +277,11 @@ static bool is_given(const struct schema_field *f, const void *entry)
 	return false;
 }
 
+const char *arena_utf8(struct arena *a, const char *text)
+{
+	return json_string_value(arena_take_json(a, admin_text(text)));
+}
+
 static json_t *hex_json(const struct span *bytes)
 {
 	LOCAL_ARENA(a);

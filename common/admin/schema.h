@@ -139,6 +139,7 @@ bool schema_decode(const struct schema *s, struct arena *a, const json_t *json, 
 const char *schema_error(const struct schema *s, const void *value); /* its `invalid` */
 json_t *schema_encode(const struct schema *s, const void *value, bool with_internal);
 const char *schema_dump(struct arena *a, json_t *json, size_t flags); /* takes over `json` */
+const char *arena_utf8(struct arena *a, const char *text); /* a copy, as a field of TEXT is written */
 const char *schema_enum_text(const struct schema *s, const void *value, size_t offset);
 
 /* The item of a map with that key, or NULL. */

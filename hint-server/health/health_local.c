@@ -1,55 +1,63 @@
 /* Local durability in the status: how far the other sites are behind, and which files wait for their home. */
-#include "common/server/admin.h"
 #include "hint-server/health/health.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define GROUPS_NAMED_MAX 20u
 #define LATE_AFTER_MS 1000u /* beyond the lag: a lag below the round trip is exceeded all the time */
 
 /* The files that wait for one reason. */
 struct waiting {
-	json_t *groups; /* the number of files, by the group's inode */
-	uint64_t files, first_group;
+	struct number_list groups; /* of each file */
+	uint64_t first_group;
 	uint32_t bound_ms;
 	uint16_t site;
 	bool other_sites;
 };
 
-static void count(json_t *o, const char *key)
+static int by_value(const void *a, const void *b)
 {
-	admin_put(o, key, (uint64_t)json_integer_value(json_object_get(o, key)) + 1);
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
 }
 
-/* Returns true for the first file of its group. */
-static bool note_waiting(struct hint *h, struct waiting *w, const struct catalog_log *log)
+static unsigned count_distinct(struct number_list *list)
 {
-	char key[24];
+	unsigned n = 0;
 
-	snprintf(key, sizeof(key), "%" PRIu64, log->group);
-	count(w->groups, key);
-	if (w->files++ == 0) {
+	if (list->n > 0)
+		qsort(list->at, list->n, sizeof(*list->at), by_value);
+	for (size_t i = 0; i < list->n; i++)
+		n += i == 0 || list->at[i] != list->at[i - 1];
+	return n;
+}
+
+static void note_waiting(struct hint *h, struct arena *a, struct waiting *w, const struct catalog_log *log)
+{
+	numbers_append(a, &w->groups, log->group);
+	if (w->groups.n == 1) {
 		w->first_group = log->group;
 		w->site = log->site;
 	}
 	w->other_sites |= log->site != w->site;
 	w->bound_ms = MAX(w->bound_ms, local_group(h, log->group).bound_ms);
-	return json_integer_value(json_object_get(w->groups, key)) == 1;
 }
 
-static void judge_waiting(struct hint *h, struct cluster_status *status, const struct waiting *w,
+static void judge_waiting(struct hint *h, struct cluster_status *status, struct waiting *w,
                           enum problem_code code)
 {
 	char path[HEALTH_PATH_BYTES], bound[24], sites[REPORT_SITE_BYTES + 32];
 
-	if (w->files == 0)
+	if (w->groups.n == 0)
 		return;
 	snprintf(bound, sizeof(bound), "%g s", w->bound_ms / 1000.0);
 	snprintf(sites, sizeof(sites), "%s%s", hint_site_name(h, w->site),
 	         w->other_sites ? " or another site" : "");
-	problem_add(status, &(const struct problem){code, .n = w->files, .other = sites, .detail = bound,
+	problem_add(status, &(const struct problem){code, .n = w->groups.n, .other = sites, .detail = bound,
 	                                            .name = health_path(h, w->first_group, path),
-	                                            .more = (unsigned)json_object_size(w->groups) - 1});
+	                                            .more = count_distinct(&w->groups) - 1});
 }
 
 /* There is one for each set of core servers that confirms by a log. */
@@ -59,20 +67,15 @@ static struct status_home *home_of(struct hint *h, struct cluster_status *status
 	uint64_t at[REPLICAS] = {0};
 	struct number_list ids = {.at = at};
 	char path[HEALTH_PATH_BYTES];
-	struct status_home *home;
-	json_t *shown;
 
 	for (; ids.n < REPLICAS && found->server[ids.n]; ids.n++)
 		ids.at[ids.n] = found->server[ids.n];
-	FOR_EACH_IN(known, &status->homes)
+	FOR_EACH_IN(known, &status->durability.homes)
 		if (memcmp(known->servers.at, ids.at, sizeof(at)) == 0)
 			return known;
 	ids.at = arena_dup(status->arena, at, sizeof(at));
-	home = LIST_NEW(status->arena, &status->homes, .servers = ids);
-	shown = admin_path(health_path(h, log->group, path));
-	STATUS_SET_TEXT(status, home, path, json_string_value(shown));
-	json_decref(shown);
-	return home;
+	return LIST_NEW(status->arena, &status->durability.homes, .servers = ids,
+	                .path = arena_text(status->arena, health_path(h, log->group, path)));
 }
 
 static void note_home(struct hint *h, struct cluster_status *status, const struct catalog_log *log,
@@ -87,40 +90,34 @@ static void note_home(struct hint *h, struct cluster_status *status, const struc
 		home->unrecovered++;
 }
 
-static void judge_logs(struct hint *h, struct cluster_status *status, json_t *o, project_t project)
+static void judge_logs(struct hint *h, struct cluster_status *status, project_t project)
 {
-	struct waiting away = {.groups = json_object()}, lost = {.groups = json_object()};
-	struct waiting all = {.groups = json_object()};
+	struct status_durability *o = &status->durability;
+	struct arena *a = status->arena;
+	struct waiting away = {0}, lost = {0};
+	struct number_list groups = {0}, named = {0};
 	struct catalog_log log = {.ino = project ? project_root(project) : 0};
-	json_t *named = json_array();
 	char path[HEALTH_PATH_BYTES];
-	unsigned logs = 0;
 
-	for (; catalog_any_log_next(h->catalog, log.ino, &log) && project_sees(project, log.ino); logs++) {
+	for (; catalog_any_log_next(h->catalog, log.ino, &log) && project_sees(project, log.ino); o->logs++) {
 		const struct log_finding found = takeovers_find(h, &log);
 
 		if (log.home && found.state <= LOG_HOME_SILENT)
 			note_home(h, status, &log, &found);
 		if (found.state < LOG_HOME_SILENT)
 			continue;
-		(void)note_waiting(h, found.state == LOG_HOME_SILENT ? &away : &lost, &log);
-		if (note_waiting(h, &all, &log) && json_array_size(named) < GROUPS_NAMED_MAX)
-			(void)json_array_append_new(named,
-			                            json_pack("{s:o, s:I, s:o}", "path",
-			                                      admin_path(health_path(h, log.group, path)),
-			                                      "ino", (json_int_t)log.group, "home",
-			                                      admin_text(hint_site_name(h, log.site))));
+		note_waiting(h, a, found.state == LOG_HOME_SILENT ? &away : &lost, &log);
+		numbers_append(a, &groups, log.group);
+		if (named.n == GROUPS_NAMED_MAX || numbers_have(&named, log.group))
+			continue;
+		numbers_append(a, &named, log.group);
+		LIST_NEW(a, &o->waiting, .path = arena_text(a, health_path(h, log.group, path)),
+		         .ino = log.group, .home = arena_text(a, hint_site_name(h, log.site)));
 	}
 	judge_waiting(h, status, &away, PROBLEM_HOME_AWAY);
 	judge_waiting(h, status, &lost, PROBLEM_HOME_LOST);
-	admin_put(o, "logs", logs);
-	FIELD_SET(status, local_waiting, all.files);
-	admin_put(o, "waiting_groups", json_object_size(all.groups));
-	(void)json_object_set_new(o, "waiting", named);
-	status->has.homes = true;
-	json_decref(all.groups);
-	json_decref(lost.groups);
-	json_decref(away.groups);
+	o->waiting_files = groups.n;
+	o->waiting_groups = count_distinct(&groups);
 }
 
 static void judge_lag(struct hint *h, struct cluster_status *status, project_t project)
@@ -141,7 +138,7 @@ static void judge_lag(struct hint *h, struct cluster_status *status, project_t p
 			            .n = beat->behind_ms / 1000, .other = hint_site_name(h, s.site),
 			            .name = health_path(h, beat->behind_group, path));
 	}
-	FIELD_SET(status, local_behind_ms, most);
+	status->durability.behind_ms = most;
 }
 
 static bool group_next(struct hint *h, project_t project, struct catalog_group *g)
@@ -194,16 +191,13 @@ const char *health_local_exception(struct hint *h, project_t project)
 
 void health_judge_local(struct hint *h, struct cluster_status *status, project_t project)
 {
-	json_t *o;
-
 	if (!catalog_settings(h->catalog))
 		return;
-	o = json_object();
-	FIELD_SET(status, local_groups, count_groups(h, project));
-	judge_logs(h, status, o, project);
+	status->has.durability = true;
+	status->durability.groups = count_groups(h, project);
+	judge_logs(h, status, project);
 	judge_lag(h, status, project);
 	judge_takeovers(h, status, project);
-	(void)json_object_set_new(status->other, "durability", o);
 }
 
 /* --- groups and their logs, also for admin/ --- */

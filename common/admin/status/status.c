@@ -34,7 +34,7 @@ struct cluster_status *status_new(struct arena *a)
 
 const char *status_keep(struct cluster_status *status, const char *text)
 {
-	return json_string_value(arena_take_json(status->arena, admin_text(text)));
+	return arena_utf8(status->arena, text);
 }
 
 struct status_server *status_add_server(struct cluster_status *status)

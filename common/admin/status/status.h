@@ -92,8 +92,16 @@ SCHEMA(status_problem, STATUS_PROBLEM_FIELDS);
 	X(NUMBERS, servers, DOC("a set of core servers that confirms commits by intent logs")) \
 	X(NUMBER, in_use, DOC("files whose writer is heard")) \
 	X(NUMBER, unrecovered) \
-	X(TEXT, path, DOC("of one of their groups"))
+	X(PATH, path, DOC("of one of their groups"))
 SCHEMA(status_home, STATUS_HOME_FIELDS);
+
+#define WAITING_GROUP_FIELDS(X) X(PATH, path) X(NUMBER, ino) X(TEXT, home)
+SCHEMA(waiting_group, WAITING_GROUP_FIELDS);
+
+#define STATUS_DURABILITY_FIELDS(X) \
+	X(NUMBER, logs) X(NUMBER, waiting_groups) X(LIST(waiting_group), waiting, DOC("the first 20 groups")) \
+	X(NUMBER, groups) X(NUMBER, waiting_files) X(NUMBER, behind_ms) X(LIST(status_home), homes)
+SCHEMA(status_durability, STATUS_DURABILITY_FIELDS);
 
 /* A certificate in the catalog, beside what is known of its server. */
 #define STATUS_CERT_FIELDS(X) \
@@ -218,10 +226,7 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, trash_keep_s, JSON_KEY("trash.keep_s"), OPTIONAL, DOC("from level 28 on; 0 if it is off")) \
 	X(NUMBER, trash_entries, JSON_KEY("trash.entries"), OPTIONAL) \
 	X(NUMBER, trash_bytes, JSON_KEY("trash.bytes"), OPTIONAL) \
-	X(NUMBER, local_groups, JSON_KEY("durability.groups"), OPTIONAL) \
-	X(NUMBER, local_waiting, JSON_KEY("durability.waiting_files"), OPTIONAL) \
-	X(NUMBER, local_behind_ms, JSON_KEY("durability.behind_ms"), OPTIONAL) \
-	X(LIST(status_home), homes, JSON_KEY("durability.homes"), OPTIONAL) \
+	X(OBJECT(status_durability), durability, OPTIONAL, DOC("if it was ever set")) \
 	X(LIST(status_bad_page), bad_pages, OPTIONAL) \
 	X(LOCAL(json_t *), other) /* the sections without a row */ \
 	X(LOCAL(struct arena *), arena) /* has the status, and gets what is added to it */ \
@@ -265,8 +270,6 @@ json_t *status_section(const struct cluster_status *status, const char *key);
 void status_take(struct cluster_status *status, const char *key, json_t *value);
 json_t *servers_to_json(const struct server_list *servers);
 struct status_cert cert_from_json(struct arena *a, const json_t *row);
-#define intent_state_of(o) intent_state_named(json_string_value(json_object_get(o, "state")))
-#define intent_cause_of(o) intent_cause_named(json_string_value(json_object_get(o, "cause")))
 #define drill_phase_of(o) drill_phase_named(json_string_value(json_object_get(o, "phase")))
 #define drill_result_of(o) drill_result_named(json_string_value(json_object_get(o, "result")))
 

@@ -24,7 +24,8 @@ SCHEMA(stale_range, STALE_RANGE_FIELDS);
 	X(NUMBER, loss_accepted_in_epoch, OPTIONAL, \
 	  DOC("only if a loss was accepted; 0 until the recovery has run")) \
 	X(NUMBER, map) X(ID, holder, DOC("an access server's id, or 0")) \
-	X(LIST(stale_range), stale_runs) X(NUMBERS, stale_servers, DEFAULTED) X(INLINE(quorum_report), quorums) \
+	X(LIST(stale_range), stale_runs) X(NUMBERS, stale_servers, DEFAULTED) \
+	X(INLINE(quorum_report), quorums) \
 	X(FLAG, moving, DOC("the replica that last moved to another site is still incomplete"))
 SCHEMA(regular_file, REGULAR_FILE_FIELDS);
 

@@ -152,3 +152,16 @@ Test(schema, lists_grow_sort_and_shrink)
 		cr_expect_eq(drive->id, next++);
 	cr_expect_eq(next, 100);
 }
+
+#define BAY_FIELDS(X) X(INLINE(drive), drive, OPTIONAL)
+SCHEMA(bay, BAY_FIELDS);
+
+Test(schema, an_optional_inline_struct_is_absent_or_complete)
+{
+	const char *partial = quoted("{'serial':1}");
+	struct bay bay;
+
+	cr_expect(FROM_JSON(bay, &arena, NULL, &bay) && !bay.has.drive);
+	cr_assert_not(FROM_JSON_TEXT(bay, &arena, partial, strlen(partial), &bay));
+	cr_expect_str_eq(bay.invalid, quoted("'id' is missing"));
+}
