@@ -1,13 +1,13 @@
 #include "hint-server/hint_server.h"
 
+#include "common/admin/limits.h"
+#include "common/admin/verbs/join.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/tls/keyring.h"
 #include "common/tls/token.h"
 #include "hint-server/catalog/certs.h"
-
-#include <stdlib.h>
 
 #define TIDY_EVERY (250 * NSEC_MSEC)
 
@@ -165,107 +165,89 @@ void authority_enrol(struct hint_server *h, const struct msg *m)
 
 /* --- administrators --- */
 
-static json_t *again(void)
+bool authority_run_new(struct admin_call *call, const struct no_fields *in UNUSED, struct new_ca *out)
 {
-	return json_pack("{s:b}", "again", true);
-}
-
-json_t *authority_run_new(void *ctx, const json_t *args UNUSED, enum status *status)
-{
-	struct hint_server *h = ctx;
+	struct hint_server *h = call->ctx;
 	struct server *s = &h->server;
 	const struct keyring *ring = server_keyring(s);
 	struct catalog *catalog = hint_certs(h->hint);
 	struct tls_cert ca;
 	struct tls_key key;
-	json_t *o;
 
-	if (!catalog)
-		return again();
+	out->again = !catalog;
+	if (out->again)
+		return true;
 	follow_catalog(h, catalog);
 	if (ring->trust.mode != TLS_OFF)
-		return admin_refuse(status, STATUS_EXISTS, "the cluster has a CA already");
+		return admin_reject(call, STATUS_EXISTS, "the cluster has a CA already");
 	if (!ring->has_ca_key && tls_key_new(&key) == 0)
 		server_set_ca_key(s, &key);
 	if (!ring->has_ca_key || tls_ca_new(&ring->ca_key, s->config.cluster, clock_wall() / NSEC_SEC, &ca) < 0)
-		return admin_refuse(status, STATUS_INVALID, "OpenSSL makes no key or certificate");
-	if (!server_keys_stored(s))
-		return again();
-	o = json_object();
-	admin_put_hex(o, "ca", ca.der, ca.len);
-	return o;
+		return admin_reject(call, STATUS_INVALID, "OpenSSL makes no key or certificate");
+	out->again = !server_keys_stored(s);
+	if (!out->again)
+		out->ca = (struct span){arena_dup(call->arena, ca.der, ca.len), ca.len};
+	return true;
 }
 
-json_t *authority_run_sign(void *ctx, const json_t *args, enum status *status UNUSED)
+static struct signed_cert certify(struct hint_server *h, struct arena *a, server_id_t id, struct span key)
 {
-	struct hint_server *h = ctx;
 	struct catalog *catalog = hint_certs(h->hint);
-	const server_id_t id = (server_id_t)json_integer_value(json_object_get(args, "id"));
-	uint8_t key[TLS_KEY_BYTES], *bytes;
 	struct tls_cert cert;
-	json_t *o;
+	uint8_t *bytes;
 
 	if (catalog)
 		follow_catalog(h, catalog);
-	if (!catalog || !sign(h, catalog, id, admin_get_hex(args, "key", key, sizeof(key)), &cert))
-		return again();
-	o = json_object();
-	bytes = mem_new(TRUST_BYTES_MAX);
-	admin_put_hex(o, "cert", cert.der, cert.len);
-	admin_put_hex(o, "trust", bytes, trust_encode(&server_keyring(&h->server)->trust, bytes));
-	mem_free(bytes);
-	return o;
+	if (!catalog || !sign(h, catalog, id, key, &cert))
+		return (struct signed_cert){.again = true};
+	bytes = arena_alloc(a, TRUST_BYTES_MAX);
+	return (struct signed_cert){
+		.cert = {arena_dup(a, cert.der, cert.len), cert.len},
+		.trust = {bytes, (uint32_t)trust_encode(&server_keyring(&h->server)->trust, bytes)}};
+}
+
+bool authority_run_sign(struct admin_call *call, const struct cert_request *in, struct signed_cert *out)
+{
+	*out = certify(call->ctx, call->arena, in->id, in->key);
+	return true;
 }
 
 /* --- machines that join --- */
 
-/* Takes over `o`, the leader's word that the catalog has the key. */
-static json_t *welcome(struct hint_server *h, const struct join_request *r, json_t *o)
+/* Completes the leader's word that the catalog has the key. */
+static void welcome(struct hint_server *h, struct arena *a, struct span key, struct join_answer *answer)
 {
-	json_t *args = json_pack("{s:O}", "id", json_object_get(o, "admin")), *cert;
+	struct join_welcome *w = &answer->welcome;
 
-	admin_put_hex(args, "key", r->key, sizeof(r->key));
-	cert = authority_run_sign(h, args, NULL);
-	if (json_object_get(o, "access")) { /* a member may not order one */
-		json_object_set(args, "id", json_object_get(o, "access"));
-		json_object_set_new(o, "access", authority_run_sign(h, args, NULL));
-	}
-	json_decref(args);
-	if (!json_object_get(cert, "cert")) { /* the CA's key is on its way here */
-		json_decref(o);
-		return cert;
-	}
-	json_object_update_new(o, cert);
-	admin_put(o, "cluster", h->server.config.cluster);
-	admin_put_text(o, "name", h->server.config.name);
-	return o;
+	answer->admin_cert = certify(h, a, w->admin, key);
+	if (w->project)
+		w->access = certify(h, a, w->number * IDS_OF_MACHINE + ACCESS_DIGIT, key);
+	w->cluster = h->server.config.cluster;
+	w->name = h->server.config.name;
+	if (answer->admin_cert.again) /* the CA's key is on its way here */
+		FIELD_CLEAR(answer, welcome);
 }
 
 void authority_join(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply)
 {
 	struct hint_server *h = (struct hint_server *)s;
-	enum status status = STATUS_OK;
+	struct arena *a = &h->authority.answer;
+	struct join_answer answer = {
+		.error = "the cluster does not understand this request: install its release of distcloud",
+		.code = "INVALID"};
 	struct join_request r;
-	json_t *o;
+	const char *text;
 
-	if (join_request_decode(asks, &r) < 0)
-		o = admin_refuse(&status, STATUS_INVALID, "the cluster does not understand this request: "
-		                 "install its release of distcloud");
-	else
-		o = hint_join(h->hint, &r);
-	if (json_object_get(o, "admin"))
-		o = welcome(h, &r, o);
-	if (json_object_get(o, "cert"))
+	arena_free(a);
+	if (join_request_decode(asks, &r) >= 0)
+		answer = hint_join(h->hint, a, &r);
+	if (answer.welcome.admin)
+		welcome(h, a, (struct span){r.key, sizeof(r.key)}, &answer);
+	if (answer.admin_cert.cert.len > 0)
 		log_info("join.accepted", "machine %s at %s has shown a valid token", r.machine, addr);
-	if (json_object_get(o, "error")) {
-		status = STATUS_NOT_PERMITTED;
-		log_warn("join.refused", "%s: %s", addr, json_string_value(json_object_get(o, "error")));
-	}
-	free(h->authority.answer);
-	h->authority.answer = json_dumps(o, JSON_COMPACT);
-	json_decref(o);
-	reply->status = (uint16_t)status;
-	if (h->authority.answer)
-		reply->bytes = (struct span){(const uint8_t *)h->authority.answer,
-		                             (uint32_t)strlen(h->authority.answer)};
+	if (answer.error)
+		log_warn("join.refused", "%s: %s", addr, answer.error);
+	text = TO_JSON_TEXT(join_answer, a, &answer, JSON_COMPACT);
+	reply->status = answer.error ? STATUS_NOT_PERMITTED : STATUS_OK;
+	reply->bytes = (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 }

@@ -5,6 +5,7 @@
  * leader has it. So the key follows the votes, and nobody has to hand it over. */
 #pragma once
 
+#include "common/admin/verbs/certs.h"
 #include "common/server/admin.h"
 
 struct hint_server;
@@ -14,17 +15,14 @@ struct authority {
 	uint64_t applied; /* the catalog's index when its trust was last looked at */
 	uint64_t sent;    /* the version of the trust that all neighbours were sent */
 	nsec_t tidy_at;
-	char *answer;     /* the last one to a stranger; free() it */
+	struct arena answer; /* has the last one to a stranger */
 };
 
 void authority_enrol(struct hint_server *h, const struct msg *m);
-/* Answers as hint_join(). A machine that is let in also gets "cert", "trust", "cluster" and "name". */
+/* Answers as hint_join(). A machine that is let in also gets its certificates. */
 void authority_join(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply);
 void authority_peer_up(struct hint_server *h, server_id_t peer);
 void authority_tick(struct hint_server *h, nsec_t now); /* needs no timer: the loop is never idle for long */
 
-/* Verbs; ctx is the hint server. Bytes are hexadecimal, and {"again": true} means: not yet.
- * "ca-new" -> {"ca"}: a CA that the cluster can be offered. Its key is stored here.
- * "ca-sign" {"id", "key"} -> {"cert", "trust"}, if the catalog has that key for the id. */
-json_t *authority_run_new(void *ctx, const json_t *args, enum status *status);
-json_t *authority_run_sign(void *ctx, const json_t *args, enum status *status);
+ca_new_handler authority_run_new;
+ca_sign_handler authority_run_sign;

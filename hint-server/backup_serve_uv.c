@@ -1,5 +1,5 @@
 /* Gives parts of images to core servers (MSG_BACKUP) and to `distcloud catalog save`, one at a time. The verb
- * "backup-read" is answered here, since it has to wait for the disk: {"time_ms", "index", "off"} -> {"hex"}. */
+ * "backup-read" is answered here, since it has to wait for the disk. */
 #include "hint-server/hint_server.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "common/base/mem.h"
 #include "common/topology/map.h"
 
-#define VERB "backup-read"
+#define VERB verb_backup_read.name
 #define ADMIN_PART_BYTES (256u << 10)
 #define REQUESTS_MAX (2 * SERVERS_MAX)
 #define BUDGET_SHARE 4 /* of the bulk buffers, for parts on their way */
@@ -84,18 +84,21 @@ static void read_in_thread(uv_work_t *work)
 	const int64_t n =
 		r->part ? backup_read(h->server.dir.path, &r->image, r->off, r->part->data, len) : -ENOBUFS;
 	enum status status = n >= 0 ? STATUS_OK : n == -ENOENT ? STATUS_NOT_FOUND : STATUS_BUSY;
-	json_t *o;
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.arena = &arena};
 
 	if (!r->admin) {
 		r->reply.backup_reply.status = (uint16_t)status;
 		if (n > 0)
 			r->reply.payload = (struct slice){r->part, 0, (uint32_t)n};
-		return;
+	} else if (n < 0) {
+		admin_reject(&call, status, "%s", err_text((int)n));
+		r->json = admin_answer_with(TO_JSON(admin_refusal, &call.refusal), status, &r->reply);
+	} else {
+		const struct backup_read_reply part = {.bytes = {r->part->data, (uint32_t)n}};
+
+		r->json = admin_answer_with(TO_JSON(backup_read_reply, &part), status, &r->reply);
 	}
-	o = n < 0 ? admin_refuse(&status, status, err_text((int)n)) : json_object();
-	if (n >= 0)
-		admin_put_hex(o, "hex", r->part->data, (size_t)n);
-	r->json = admin_answer_with(o, status, &r->reply);
 }
 
 static void read_next(struct hint_server *h);
@@ -134,12 +137,12 @@ static void read_next(struct hint_server *h)
 
 static void take_args(struct backup_request *r, struct span text)
 {
-	json_t *args = text.len ? json_loadb((const char *)text.p, text.len, 0, NULL) : NULL;
+	LOCAL_ARENA(arena);
+	struct backup_read_request in;
 
-	r->image.time_ms = (uint64_t)json_integer_value(json_object_get(args, "time_ms"));
-	r->image.index = (uint64_t)json_integer_value(json_object_get(args, "index"));
-	r->off = (uint64_t)json_integer_value(json_object_get(args, "off"));
-	json_decref(args);
+	(void)FROM_JSON_TEXT(backup_read_request, &arena, text.p, text.len, &in); /* zeros name no backup */
+	r->image = (struct backup){in.time_ms, in.index, 0};
+	r->off = in.off;
 }
 
 /* A member of a project gets the answer for an unknown verb. */

@@ -124,29 +124,26 @@ nsec_t backup_tick(struct hint_server *h, nsec_t now)
 	return NSEC_NEVER;
 }
 
-/* {} orders an image -> {"ticket"}. {"ticket"} -> {"time_ms", "index", "bytes"}, or {} while it is written. */
-json_t *backup_run(void *ctx, const json_t *args, enum status *status)
+bool backup_run(struct admin_call *call, const struct catalog_ticket *in, struct catalog_backup *out)
 {
-	struct hint_server *h = ctx;
+	struct hint_server *h = call->ctx;
 	struct hint_backups *b = &h->backups;
-	const uint64_t ticket = (uint64_t)json_integer_value(json_object_get(args, "ticket"));
-	json_t *o;
+	const uint64_t ticket = in->ticket;
 
 	if (ticket > b->begun + b->wanted)
-		return admin_refuse(status, STATUS_NOT_FOUND, "it was restarted");
+		return admin_reject(call, STATUS_NOT_FOUND, "it was restarted");
 	if (ticket && ticket <= b->ended && b->rc < 0)
-		return admin_refuse(status, STATUS_DISK, err_text(b->rc));
-	o = json_object();
+		return admin_reject(call, STATUS_DISK, "%s", err_text(b->rc));
 	if (!ticket) {
 		b->wanted = true;
 		server_wake(&h->server);
-		admin_put(o, "ticket", b->begun + 1);
+		FIELD_SET(out, ticket, b->begun + 1);
 	} else if (ticket <= b->ended) {
-		admin_put(o, "time_ms", b->stock.newest.time_ms);
-		admin_put(o, "index", b->stock.newest.index);
-		admin_put(o, "bytes", b->stock.newest.bytes);
+		FIELD_SET(out, time_ms, b->stock.newest.time_ms);
+		FIELD_SET(out, index, b->stock.newest.index);
+		FIELD_SET(out, bytes, b->stock.newest.bytes);
 	}
-	return o;
+	return true;
 }
 
 void backup_report(const struct hint_server *h, struct figures *f)

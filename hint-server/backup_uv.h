@@ -2,9 +2,9 @@
  * save` fetch them. The store's thread for copies writes them, and libuv's threads read them. */
 #pragma once
 
-#include <jansson.h>
 #include <uv.h>
 
+#include "common/admin/verbs/catalog.h"
 #include "common/server/backups.h"
 #include "common/wire/msg.h"
 #include "hint-server/backup_turns.h"
@@ -41,6 +41,6 @@ struct hint_backups {
 void backup_start(struct hint_server *h);
 nsec_t backup_tick(struct hint_server *h, nsec_t now);
 bool backup_recv(struct hint_server *h, const struct msg *m); /* false: it is not for this part */
-json_t *backup_run(void *ctx, const json_t *args, enum status *status);
+backup_handler backup_run;
 void backup_report(const struct hint_server *h, struct figures *f);
 void backup_stop(struct hint_server *h); /* an image that is being written is given up */

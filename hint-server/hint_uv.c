@@ -325,7 +325,7 @@ void hint_server_close(struct server *s)
 {
 	struct hint_server *h = (struct hint_server *)s;
 
-	free(h->authority.answer);
+	arena_free(&h->authority.answer);
 	web_stop(h->web);
 	incidents_close(&h->incidents);
 	if (h->disk)

@@ -23,10 +23,10 @@ static const char usage[] =
 static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(stats, server_run_stats),
 	ADMIN_HANDLER(overview, hint_server_run_overview),
-	UNTYPED_HANDLER("ca-new", authority_run_new, LEVEL_TLS),
-	UNTYPED_HANDLER("ca-sign", authority_run_sign, LEVEL_TLS),
+	ADMIN_HANDLER(ca_new, authority_run_new),
+	ADMIN_HANDLER(ca_sign, authority_run_sign),
 	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
-	UNTYPED_HANDLER("backup", backup_run, 0),
+	ADMIN_HANDLER(backup, backup_run),
 	ADMIN_HANDLER(incidents, hint_server_run_incidents),
 };
 

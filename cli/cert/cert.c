@@ -4,7 +4,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,70 +12,71 @@
 
 typedef char *obstacle_of(const struct cert_view *view, bool absent_too);
 
+static struct cert_view *copy_view(struct arena *a, const struct cert_view *view)
+{
+	struct cert_view *copy = arena_alloc(a, sizeof(*copy));
+
+	FROM_JSON(cert_view, a, arena_take_json(a, TO_JSON(cert_view, view)), copy);
+	return copy;
+}
+
 /* The view, once nothing stands in the way; NULL, with a message that begins with `otherwise`. */
 static struct cert_view *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, const char *otherwise)
 {
 	const nsec_t end = clock_boottime() + c->timeout;
 
 	for (;;) {
+		CTL_ARENA_SCOPE;
 		struct cert_view *view = ctl_cert_view(c);
 		char *why = view ? obstacle(view, absent_too) : NULL;
 		const bool late = clock_boottime() >= end;
 
 		if (!why)
-			return view;
+			return view ? copy_view(outer_arena, view) : NULL;
 		if (late)
 			fail("%s: %s", otherwise, why);
 		mem_free(why);
-		cert_view_free(view);
 		if (late)
 			return NULL;
 		ask_pause(c->ask, LOOK_EVERY);
 	}
 }
 
-/* Ends a command: prints the view, or `text` if that is given, and releases the view. */
+/* Ends a command: prints the view, or `text` if that is given. */
 static enum ctl_exit conclude(const struct ctl *c, struct cert_view *view, const char *text)
 {
 	enum ctl_exit code = view ? CTL_OK : CTL_FAILED;
 
 	if (view && c->json)
-		code = ctl_print_json(view->shown);
+		code = PRINT_JSON(cert_view, view);
 	else if (view && text)
 		puts(text);
 	else if (view)
 		ctl_print_certs(view);
-	cert_view_free(view);
 	return code;
 }
 
-static bool ordered(struct ctl *c, const char *verb, json_t *args)
+static bool set_mode(struct ctl *c, enum tls_mode mode, const struct span *ca)
 {
-	json_t *reply = ctl_cert_order(c, verb, args);
+	const struct cert_mode_request in = {.mode = mode, .ca = ca ? *ca : (struct span){0}};
 
-	json_decref(reply);
-	return reply != NULL;
-}
-
-static bool set_mode(struct ctl *c, enum tls_mode mode, json_t *ca)
-{
-	return ordered(c, "cert-mode", json_pack("{s:i, s:O*}", "mode", (int)mode, "ca", ca));
+	return CALL_LEADER(c, cert_mode, &in, &(struct no_fields){0});
 }
 
 /* False if the cluster has no leader. *own: this command has a certificate that the cluster accepts. */
 static bool get_mode(struct ctl *c, enum tls_mode *mode, bool *own)
 {
 	const struct keyring *ring = &c->keys->ring;
-	json_t *certs = ctl_cert_order(c, "certs", NULL);
-	const json_t *row = ctl_entry(json_object_get(certs, "certs"), ring->name.id);
+	struct certs_reply certs;
+	const bool good = CALL_LEADER(c, certs, NULL, &certs);
+	const struct cert_record *cert = certs_find(&certs, ring->name.id);
 	struct tls_cert ca;
 
-	ca.len = admin_get_hex(certs, "ca", ca.der, sizeof(ca.der)).len;
-	*mode = cert_mode_of(certs) == TLS_MODE_UNKNOWN ? TLS_OFF : cert_mode_of(certs);
+	(void)tls_cert_set(&ca, certs.ca);
+	*mode = certs.mode == TLS_MODE_UNKNOWN ? TLS_OFF : certs.mode;
 	*own = ring->name.kind == SERVER_ADMIN && tls_cert_eq(&ca, &ring->trust.ca) &&
-	       cert_from_json(ctl_arena(), row).state != CERT_STATE_REVOKED;
-	json_decref(certs);
-	return certs != NULL;
+	       !(cert && cert->state == CERT_STATE_REVOKED);
+	return good;
 }
 
 static enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused UNUSED)
@@ -92,20 +92,16 @@ static bool make_ca(struct ctl *c)
 	const nsec_t end = clock_boottime() + c->timeout;
 	struct cluster_status *status = ctl_get_status(c);
 	const struct status_server *leader = status ? status_find(status, status->leader) : NULL;
-	json_t *answer = NULL;
-	bool made;
+	struct new_ca answer = {0};
 
-	while (leader && !json_object_get(answer, "ca") && clock_boottime() < end) {
-		json_decref(answer);
-		answer = ctl_ask_server(c, leader, "ca-new", NULL);
+	while (leader && !answer.has.ca && clock_boottime() < end) {
+		(void)CALL_SERVER(c, leader, ca_new, NULL, &answer);
 		ask_pause(c->ask, LOOK_EVERY);
 	}
-	if (status && !json_object_get(answer, "ca"))
+	if (status && !answer.has.ca)
 		fail("hint server %" PRIu32 " has made no CA: see its log, and repeat the "
 		     "command", status->leader);
-	made = json_object_get(answer, "ca") && set_mode(c, TLS_OFFERED, json_object_get(answer, "ca"));
-	json_decref(answer);
-	return made;
+	return answer.has.ca && set_mode(c, TLS_OFFERED, &answer.ca);
 }
 
 static enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
@@ -128,7 +124,6 @@ static enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
 static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
-	struct cert_view *view;
 	bool own;
 
 	if (!get_mode(c, &mode, &own))
@@ -136,14 +131,9 @@ static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 	if (!own)
 		return fail_with(CTL_FAILED, "%s has no certificate yet: run distcloud cert offer first",
 		                 mode == TLS_OFF ? "the cluster" : "this command");
-	if (mode == TLS_OFFERED) {
-		view = await(c, cert_first_unready, true, "TLS cannot be demanded");
-		if (!view)
-			return CTL_FAILED;
-		cert_view_free(view);
-		if (!set_mode(c, TLS_DEMANDED, NULL))
-			return CTL_FAILED;
-	}
+	if (mode == TLS_OFFERED &&
+	    !(await(c, cert_first_unready, true, "TLS cannot be demanded") && set_mode(c, TLS_DEMANDED, NULL)))
+		return CTL_FAILED;
 	return conclude(c, await(c, cert_first_unaware, false, "TLS is demanded, but not everywhere yet"),
 	                "TLS is demanded: whoever has no certificate is refused");
 }
@@ -162,7 +152,6 @@ static void drop_own(struct ctl *c)
 static enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
-	struct cert_view *view;
 	bool own;
 
 	if (!get_mode(c, &mode, &own))
@@ -173,14 +162,9 @@ static enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
 		return conclude(
 			c, await(c, cert_first_unaware, false, "TLS is only offered, but not everywhere yet"),
 			"TLS is only offered now: anybody may connect. Withdrawing again deletes the CA");
-	if (mode == TLS_OFFERED) {
-		view = await(c, cert_first_unaware, true, "the CA cannot be deleted");
-		if (!view)
-			return CTL_FAILED;
-		cert_view_free(view);
-		if (!set_mode(c, TLS_OFF, NULL))
-			return CTL_FAILED;
-	}
+	if (mode == TLS_OFFERED &&
+	    !(await(c, cert_first_unaware, true, "the CA cannot be deleted") && set_mode(c, TLS_OFF, NULL)))
+		return CTL_FAILED;
 	if (c->keys->ring.trust.version)
 		drop_own(c);
 	return conclude(c, await(c, cert_first_unaware, false, "TLS is off, but not everywhere yet"),
@@ -200,11 +184,6 @@ static bool parse_id(const char *text, server_id_t *id)
 	return fail("%s is not a number that distcloud cert show lists", ctl_shown(text));
 }
 
-static bool order_for(struct ctl *c, const char *verb, server_id_t id)
-{
-	return ordered(c, verb, json_pack("{s:I}", "id", (json_int_t)id));
-}
-
 static enum ctl_exit renew_own(struct ctl *c)
 {
 	const server_id_t old = c->keys->ring.name.id;
@@ -213,7 +192,7 @@ static enum ctl_exit renew_own(struct ctl *c)
 
 	if (!get_mode(c, &mode, &own) || !ctl_issue_admin(c))
 		return CTL_FAILED;
-	if (own && !order_for(c, "cert-revoke", old))
+	if (own && !cert_revoke(c, old))
 		return CTL_FAILED;
 	return conclude(c, ctl_cert_view(c),
 	                "this command has a new certificate, and the one before is revoked");
@@ -222,19 +201,15 @@ static enum ctl_exit renew_own(struct ctl *c)
 static bool renew_all(struct ctl *c)
 {
 	struct cert_view *view = ctl_cert_view(c);
-	bool good = true;
 
 	if (!view)
 		return false;
-	if (view->mode == TLS_OFF) {
-		fail("the cluster has no CA: run distcloud cert offer");
-		good = false;
-	}
+	if (view->mode == TLS_OFF)
+		return fail("the cluster has no CA: run distcloud cert offer");
 	FOR_EACH_IN(cert, &view->certs)
-		if (good && cert->in_status && cert->state == CERT_STATE_VALID)
-			good = order_for(c, "cert-renew", cert->id);
-	cert_view_free(view);
-	return good;
+		if (cert->has.server && cert->state == CERT_STATE_VALID && !cert_renew(c, cert->id))
+			return false;
+	return true;
 }
 
 static enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
@@ -246,7 +221,7 @@ static enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
 		return renew_own(c);
 	if (!all && !parse_id(whose, &id))
 		return CTL_USAGE;
-	if (all ? !renew_all(c) : !order_for(c, "cert-renew", id))
+	if (all ? !renew_all(c) : !cert_renew(c, id))
 		return CTL_FAILED;
 	return conclude(c, await(c, cert_first_unready, false, "the renewal is not over yet"), NULL);
 }
@@ -263,7 +238,7 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 		return fail_with(CTL_FAILED,
 		                 "that is this command's own certificate: distcloud cert renew admin replaces "
 		                 "and revokes it");
-	if (!order_for(c, "cert-revoke", id))
+	if (!cert_revoke(c, id))
 		return CTL_FAILED;
 	view = await(c, cert_first_unaware, false, "it is revoked, but not everywhere yet");
 	if (view && view->mode == TLS_OFFERED)
@@ -278,6 +253,7 @@ const struct command command_cert = {
 	.words = "cert",
 	.help = "usage: distcloud cert\n\n"
 	        "The same as distcloud cert show.\n",
+	.results = RESULT(cert_view),
 	.run = ctl_cert_show,
 };
 
@@ -290,6 +266,7 @@ const struct command command_cert_show = {
 	.words = "cert show",
 	.summary = "whether TLS is used, and every certificate",
 	.help = cert_show_help,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_show,
 };
 
@@ -303,6 +280,7 @@ const struct command command_cert_offer = {
 	.words = "cert offer",
 	.summary = "turn TLS on while everything runs: make a CA and certificates",
 	.help = cert_offer_help,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_offer,
 };
 
@@ -315,6 +293,7 @@ const struct command command_cert_demand = {
 	.words = "cert demand",
 	.summary = "refuse whoever has no certificate",
 	.help = cert_demand_help,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_demand,
 };
 
@@ -327,6 +306,7 @@ const struct command command_cert_withdraw = {
 	.words = "cert withdraw",
 	.summary = "undo cert demand, or cert offer",
 	.help = cert_withdraw_help,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_withdraw,
 };
 
@@ -343,6 +323,7 @@ const struct command command_cert_renew = {
 	.help = cert_renew_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_renew,
 };
 
@@ -359,5 +340,6 @@ const struct command command_cert_revoke = {
 	.help = cert_revoke_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(cert_view),
 	.run = ctl_cert_revoke,
 };

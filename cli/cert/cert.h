@@ -2,18 +2,19 @@
 #pragma once
 
 #include "cli/output/output.h"
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/certs.h"
 
 /* --- cert_issue.c --- */
 void ctl_borrow_ca_key(struct ctl *c); /* a certificate for this run, if this machine's hint server can sign */
-bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out); /* "cert", "trust" */
+bool ctl_take_cert(const struct signed_cert *answer, const struct tls_key *key, struct keyring *out);
 /* These print why they fail. */
 bool ctl_issue_admin(struct ctl *c); /* a new certificate for this command, stored and in use */
 /* Has the leader record a new key under that name, and a hint server sign it. An administrator's id is chosen
  * by the leader. */
 bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out); /* NULL: this command */
-/* The leader's answer; NULL if there is none, or it refuses. Takes over `args`. */
-json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args);
+bool cert_renew(struct ctl *c, server_id_t id);
+bool cert_revoke(struct ctl *c, server_id_t id);
 
 /* --- cert_repair.c: `dir` has the server's keys, `found` what can be used of them, `bad` the other parts
  * --- */
@@ -27,20 +28,16 @@ bool cert_restart(const struct ctl *c,
                   const struct config *server); /* silently false unless [machine] has it */
 
 /* --- cert_view.c --- */
-#define TLS_MODE_UNKNOWN ((enum tls_mode)UINT8_MAX) /* one of a later release, or there is none */
-
-struct cert_view {
-	enum tls_mode mode;
-	uint64_t version;
-	struct status_cert_list certs; /* also of each server that has none */
-	json_t *shown;          /* the answers, joined for printing; it has the texts of `certs` */
-};
+#define CERT_VIEW_FIELDS(X) \
+	X(ENUM(tls_mode), mode) \
+	X(NUMBER, version) \
+	X(TEXT, ca, DOC("its SHA-256 fingerprint")) \
+	X(LIST(status_cert), certs, DOC("also of each server that has none"))
+SCHEMA(cert_view, CERT_VIEW_FIELDS);
 
 struct cert_view *ctl_cert_view(struct ctl *c); /* NULL, with a message, if there is no leader */
-void cert_view_free(struct cert_view *view);    /* NULL: nothing */
 void ctl_print_certs(const struct cert_view *view);
 const struct status_cert *cert_lookup(const struct cert_view *view, server_id_t id); /* or an empty one */
-enum tls_mode cert_mode_of(const json_t *answer);
 /* NULL, or a sentence, to be given to mem_free(), on the first server that does not use TLS as it could. */
 char *cert_first_unready(const struct cert_view *view, bool absent_too);
 /* The same on the first one that has not stored the present trust. */

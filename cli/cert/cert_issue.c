@@ -3,7 +3,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "common/wire/senders.h"
 #include "cli/host/ownership.h"
 #include "cli/host/system.h"
@@ -19,18 +18,17 @@
 #define DIR_BYTES (CONFIG_PATH_MAX + 8)
 #define WHY_BYTES (CONFIG_PATH_MAX + 128)
 
-json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args)
-{
-	json_t *reply = NULL;
-	const int rc = ctl_ask_leader(c, verb, args, &reply);
+#define ISSUED_CERT_FIELDS(X) X(ID, id) X(TEXT, kind) X(NUMBER, generation) X(PATH, directory)
+SCHEMA(issued_cert, ISSUED_CERT_FIELDS);
 
-	json_decref(args);
-	if (rc == 0)
-		return reply;
-	if (rc == -EREMOTEIO)
-		fail("%s", ctl_text(reply, "error"));
-	json_decref(reply);
-	return NULL;
+bool cert_renew(struct ctl *c, server_id_t id)
+{
+	return CALL_LEADER(c, cert_renew, &(struct cert_id){.id = id}, &(struct change_reply){0});
+}
+
+bool cert_revoke(struct ctl *c, server_id_t id)
+{
+	return CALL_LEADER(c, cert_revoke, &(struct cert_id){.id = id}, &(struct change_reply){0});
 }
 
 /* --- getting one signed --- */
@@ -41,50 +39,44 @@ struct signing {
 	bool done;
 };
 
-bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out)
+bool ctl_take_cert(const struct signed_cert *answer, const struct tls_key *key, struct keyring *out)
 {
-	uint8_t *bytes = mem_new(TRUST_BYTES_MAX);
 	struct tls_cert cert;
-	bool good;
 
-	cert.len = admin_get_hex(answer, "cert", cert.der, sizeof(cert.der)).len;
-	good = trust_decode(admin_get_hex(answer, "trust", bytes, TRUST_BYTES_MAX), &out->trust) == 0 &&
+	return trust_decode(answer->trust, &out->trust) == 0 && tls_cert_set(&cert, answer->cert) &&
 	       keyring_set_cert(out, &cert, key) == 0;
-	mem_free(bytes);
-	return good;
 }
 
-static void take_signed(struct ctl *c UNUSED, const struct status_server *server UNUSED, json_t *answer,
-                        void *ctx)
+static void take_signed(struct ctl *c UNUSED, const struct status_server *server UNUSED,
+                        struct signed_cert *answer, void *ctx)
 {
 	struct signing *s = ctx;
 
-	s->done = s->done || ctl_take_cert(answer, s->key, s->out);
+	s->done = s->done || (answer && ctl_take_cert(answer, s->key, s->out));
 }
 
 bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	json_t *args, *recorded = NULL;
 	char machine[TLS_MACHINE_BYTES];
 	struct tls_key key = {0};
 	struct signing signing = {&key, out, false};
+	struct cert_request in = {.id = server ? server->id : 0, .kind = server ? server->kind : SERVER_ADMIN,
+	                          .machine = machine, .project = server ? server->project : 0,
+	                          .key = {key.public, sizeof(key.public)}};
+	struct cert_id entry = {0};
+	bool recorded = false;
 	nsec_t end;
 
 	memset(out, 0, sizeof(*out));
 	keyring_machine(machine);
-	args = json_pack("{s:I, s:i, s:s, s:i}", "id", (json_int_t)(server ? server->id : 0), "kind",
-	                 (int)(server ? server->kind : SERVER_ADMIN), "machine", machine, "project",
-	                 server ? server->project : 0);
-	if (tls_key_new(&key) < 0) {
+	if (tls_key_new(&key) < 0)
 		fail("OpenSSL makes no key");
-	} else if (status && (!server || ownership_allows_cert(c, status, server))) {
-		admin_put_hex(args, "key", key.public, sizeof(key.public));
-		recorded = ctl_cert_order(c, "cert-issue", json_incref(args));
-		json_object_set(args, "id", json_object_get(recorded, "id"));
-	}
+	else if (status && (!server || ownership_allows_cert(c, status, server)))
+		recorded = CALL_LEADER(c, cert_issue, &in, &entry);
+	in.id = entry.id;
 	for (end = clock_boottime() + c->timeout; recorded && !signing.done && clock_boottime() < end;) {
-		ctl_ask_all(c, &status->servers, SERVER_HINT, "ca-sign", args, take_signed, &signing);
+		CALL_ALL(c, &status->servers, SERVER_HINT, ca_sign, &in, take_signed, &signing);
 		if (!signing.done)
 			ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
@@ -92,8 +84,6 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 		fail("no hint server that answers has the CA's key; distcloud cert show says which "
 		     "ones do not answer. If the key is lost, replace the CA "
 		     "(how-to/replace-the-ca.md in the manual)");
-	json_decref(recorded);
-	json_decref(args);
 	return signing.done;
 }
 
@@ -217,18 +207,17 @@ static bool may_issue(const struct ctl *c, const struct config *server)
 static bool renew_into(struct ctl *c, const struct config *server, const char *dir, uint64_t before,
                        struct keyring *out)
 {
-	json_t *ordered = ctl_cert_order(c, "cert-renew", json_pack("{s:I}", "id", (json_int_t)server->id));
+	const bool ordered = cert_renew(c, server->id);
 	const nsec_t end = clock_boottime() + c->timeout;
 	char why[WHY_BYTES];
 
-	json_decref(ordered);
 	while (ordered && (keyring_load(out, dir, why, sizeof(why)) < 0 || out->name.generation <= before)) {
 		if (clock_boottime() > end)
 			return fail("server %" PRIu32 " has not written its keys to %s: see its log",
 			            server->id, dir);
 		ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
-	return ordered != NULL;
+	return ordered;
 }
 
 /* An access server makes its directory at its first start, which may be still to come. */
@@ -247,32 +236,29 @@ static void make_dirs(const char *path)
 static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name, const char *dir,
                                 const char *next)
 {
-	json_t *o = json_pack("{s:I, s:s, s:I, s:o}", "id", (json_int_t)name->id, "kind",
-	                      tls_kind_name(name->kind), "generation", (json_int_t)name->generation,
-	                      "directory", admin_path(dir));
-	enum ctl_exit code = CTL_OK;
+	const struct issued_cert cert = {.id = name->id,
+	                                 .kind = tls_kind_name(name->kind),
+	                                 .generation = name->generation,
+	                                 .directory = dir};
 
 	if (c->json)
-		code = ctl_print_json(o);
-	else
-		printf("the certificate of %s %" PRIu32 " is in %s%s\n", tls_kind_name(name->kind), name->id,
-		       ctl_shown(dir), next);
-	json_decref(o);
-	return code;
+		return PRINT_JSON(issued_cert, &cert);
+	printf("the certificate of %s %" PRIu32 " is in %s%s\n", cert.kind, cert.id, ctl_shown(dir), next);
+	return CTL_OK;
 }
 
 /* It has not told of its keys in time, but the leader hears it. A new certificate would cut it off. */
 static bool runs_unheard(const struct status_cert *cert, const struct config *server)
 {
-	return !cert->answers && cert->state == CERT_STATE_VALID && state_is_in_service(cert->server) &&
+	return !cert->has.tls && cert->state == CERT_STATE_VALID && state_is_in_service(cert->server_state) &&
 	       files_in_use(server->directory);
 }
 
 static enum ctl_exit issue_by_leader(struct ctl *c, const struct status_cert *cert, const struct config *server,
                                      const char *dir, struct keyring *ring, unsigned bad)
 {
-	const uint64_t in_use = cert->state == CERT_STATE_REVOKED ? 0 : cert->generation_in_use;
-	const bool lost = bad || (cert->ca_key && !ring->has_ca_key);
+	const uint64_t in_use = cert->state == CERT_STATE_REVOKED ? 0 : cert->tls.generation;
+	const bool lost = bad || (cert->tls.ca_key && !ring->has_ca_key);
 	bool good;
 
 	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
@@ -321,7 +307,6 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 		     server->directory);
 	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
 		code = issue_alone(c, server, dir);
-	cert_view_free(view);
 	return code;
 }
 
@@ -362,5 +347,6 @@ const struct command command_cert_issue = {
 	.help = cert_issue_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(issued_cert),
 	.run = ctl_cert_issue,
 };

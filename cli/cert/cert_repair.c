@@ -65,16 +65,13 @@ bool cert_set_aside_ca_key(const char *dir)
 
 bool cert_has_leader(struct ctl *c)
 {
-	bool has = false;
+	struct certs_reply reply;
 
-	for (const struct config_hint *h = c->config->hint; !has && h < c->config->hint + c->config->hints;
-	     h++) {
-		json_t *reply = NULL;
-
-		has = ask(c->ask, h->id, h->addr, SERVER_LEADER, "certs", NULL, ANSWERS_WITHIN, &reply) == 0;
-		json_decref(reply);
-	}
-	return has;
+	for (const struct config_hint *h = c->config->hint; h < c->config->hint + c->config->hints; h++)
+		if (CALL_AT(c->ask, h->id, h->addr, SERVER_LEADER, ANSWERS_WITHIN, certs, NULL, &reply, NULL) ==
+		    0)
+			return true;
+	return false;
 }
 
 /* One that runs may have the last copy of the CA's key in its memory, so it is not restarted without. */

@@ -4,7 +4,8 @@
 #include "cli/base/command.h"
 #include "cli/output/output.h"
 #include "cli/output/table.h"
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
+#include "common/admin/verbs/membership.h"
 
 /* --- show.c --- */
 struct shown {
@@ -39,17 +40,13 @@ bool ctl_may_stop_all(const struct cluster_status *status, const struct server_l
 uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *servers, bool in_use);
 
 /* --- site.c --- */
-json_t *ctl_site_described(const struct config *c, const char *name); /* for the verb; NULL: it has none */
+struct site_spec *ctl_site_described(const struct config *c, const char *name); /* NULL: it has none */
 
 /* --- vote.c --- */
-struct vote_wish_text {
-	server_id_t id;
-	enum hint_goal goal;
-	const char *addr;    /* needed for a server that is no member yet; may be NULL */
-};
 /* Orders one change of the votes and waits for it, as long as it advances; says on standard error why not.
  * CTL_OK: *done is the leader's answer. CTL_DEGRADED: it is ordered, and goes on by itself. May be repeated. */
-enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish, unsigned n, json_t **done);
+enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_change *wish, unsigned n,
+                               struct vote_reply *done);
 
 /* --- policy.c --- */
 void ctl_warn_of_two_sites(void); /* for commands that may lead to a cluster with exactly two data sites */

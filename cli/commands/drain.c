@@ -2,6 +2,7 @@
 #include "cli/commands/commands.h"
 
 #include "common/base/clock.h"
+#include "common/base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,98 +13,59 @@
 static const char drained[] = "its replicas move to other core servers in the background, and clients go on; "
                               "distcloud status says how many files are left, distcloud server list when it "
                               "is drained";
+static const char unchanged[] = "nothing to do, it is so already";
 static const char undrained[] = "gets replicas of new files again";
 static const char forgotten[] = "is not missed any more; if it is started again, it is listed again";
 static const char pardoned[] = "servers that were refused because of its id may come again";
 
-static void say_changed(const char *what, const json_t *reply, const char *done)
+static enum ctl_exit drain(struct ctl *c, const char *what, struct drain_request in)
 {
-	if (!json_is_true(json_object_get(reply, "changed")))
-		printf("%s: nothing to do, it is so already\n", what);
-	else if (json_object_get(reply, "given_up") && done == drained)
+	struct drain_reply reply;
+
+	in.confirm = ctl_has(c, &option_less_safety);
+	if (!CALL_LEADER_ABOUT(c, what, drain, &in, &reply))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(drain_reply, &reply);
+	if (reply.changed && reply.given_up && in.drain)
 		printf("%s: the cluster had drained it by itself; now it stays drained if it returns\n", what);
-	else if (!json_is_true(json_object_get(reply, "missed")))
-		printf("%s: %s\n", what, done);
-	if (*ctl_text(reply, "costs"))
-		printf("%s: accepted: %s\n", what, ctl_text(reply, "costs"));
-	if (json_is_true(json_object_get(reply, "pardoned")))
-		printf("%s: %s\n", what, pardoned);
+	else
+		printf("%s: %s\n", what, !reply.changed ? unchanged : in.drain ? drained : undrained);
+	if (*reply.costs)
+		printf("%s: accepted: %s\n", what, reply.costs);
+	return CTL_OK;
 }
 
-/* A server that the status calls down keeps its session for some seconds. */
-static int ask_after_session(struct ctl *c, const char *verb, json_t *args, json_t **reply)
-{
-	const nsec_t end = clock_boottime() + c->timeout + SESSION_ENDS_WITHIN;
-	int rc;
-
-	while ((rc = ctl_ask_leader(c, verb, args, reply)) == -EREMOTEIO &&
-	       json_is_true(json_object_get(*reply, "silent")) && clock_boottime() < end) {
-		json_decref(*reply);
-		*reply = NULL;
-		ask_pause(c->ask, ASK_EVERY);
-	}
-	return rc;
-}
-
-/* Sends an order to the leader. `args` are released; `done` is printed on success. */
-static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, json_t *args, const char *done)
-{
-	enum ctl_exit code = CTL_OK;
-	json_t *reply = NULL;
-	int rc = ask_after_session(c, verb, args, &reply);
-
-	if (rc < 0) {
-		if (rc == -EREMOTEIO)
-			fail("%s: %s", what, ctl_text(reply, "error"));
-		code = CTL_FAILED;
-	} else if (c->json) {
-		code = ctl_print_json(reply);
-	} else {
-		say_changed(what, reply, done);
-	}
-	json_decref(reply);
-	json_decref(args);
-	return code;
-}
-
-static enum ctl_exit drain(struct ctl *c, const char *what, json_t *args, bool away)
-{
-	(void)json_object_set_new(args, "drain", json_boolean(away));
-	(void)json_object_set_new(args, "confirm", json_boolean(ctl_has(c, &option_less_safety)));
-	return order(c, "drain", what, args, away ? drained : undrained);
-}
-
-/* {"server": id}; NULL, with a message, if the text is no id. */
-static json_t *server(const char *text, const char *kind, char what[64])
+/* Returns 0, with a message, if the text is no id. */
+static server_id_t server(const char *text, const char *kind, char what[64])
 {
 	char *end;
 	unsigned long id = strtoul(text, &end, 10);
 
 	if (*end != '\0' || id == 0 || id > UINT32_MAX) {
 		fail("%s is no server's number; see distcloud server list", text);
-		return NULL;
+		return 0;
 	}
 	snprintf(what, 64, "%s%sserver %lu", kind, *kind ? " " : "", id);
-	return json_pack("{s:I}", "server", (json_int_t)id);
+	return (server_id_t)id;
 }
 
 static enum ctl_exit site(struct ctl *c, const char *name, bool away)
 {
-	json_t *args = json_pack("{s:s}", "site", name);
 	char what[64];
 
-	if (!args)
+	if (!text_is_utf8(name))
 		return fail_with(CTL_USAGE, "a site's name is text; see distcloud site list");
 	snprintf(what, sizeof(what), "site %.50s", name);
-	return drain(c, what, args, away);
+	return drain(c, what, (struct drain_request){.site = name, .has.site = true, .drain = away});
 }
 
 static enum ctl_exit drain_server(struct ctl *c, const char *id, bool away)
 {
 	char what[64];
-	json_t *args = server(id, "core", what);
+	const struct drain_request in = {.server = server(id, "core", what), .drain = away};
 
-	return args ? drain(c, what, args, away) : CTL_USAGE;
+	return in.server ? drain(c, what, in) : CTL_USAGE;
 }
 
 static enum ctl_exit ctl_server_drain(struct ctl *c, const char *id)
@@ -119,9 +81,27 @@ static enum ctl_exit ctl_server_undrain(struct ctl *c, const char *id)
 static enum ctl_exit ctl_server_forget(struct ctl *c, const char *id)
 {
 	char what[64];
-	json_t *args = server(id, "", what);
+	const struct forget_request in = {.server = server(id, "", what)};
+	const nsec_t end = clock_boottime() + c->timeout + SESSION_ENDS_WITHIN;
+	struct admin_refusal refusal;
+	struct forget_reply reply;
+	int rc;
 
-	return args ? order(c, "forget", what, args, forgotten) : CTL_USAGE;
+	if (!in.server)
+		return CTL_USAGE;
+	/* A server that the status calls down keeps its session for some seconds. */
+	while ((rc = TRY_LEADER(c, forget, &in, &reply, &refusal)) < 0 && refusal.silent &&
+	       clock_boottime() < end)
+		ask_pause(c->ask, ASK_EVERY);
+	if (rc < 0)
+		return rc == -EREMOTEIO ? fail_with(CTL_FAILED, "%s: %s", what, refusal.error) : CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(forget_reply, &reply);
+	if (!reply.changed || !reply.missed)
+		printf("%s: %s\n", what, reply.changed ? forgotten : unchanged);
+	if (reply.pardoned)
+		printf("%s: %s\n", what, pardoned);
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_site_remove(struct ctl *c, const char *name)
@@ -148,6 +128,7 @@ const struct command command_site_remove = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_less_safety),
+	.results = RESULT(drain_reply),
 	.run = ctl_site_remove,
 };
 
@@ -159,6 +140,7 @@ const struct command command_site_restore = {
 	        "Undoes site remove.\n",
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(drain_reply),
 	.run = ctl_site_restore,
 };
 
@@ -179,6 +161,7 @@ const struct command command_server_drain = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_less_safety),
+	.results = RESULT(drain_reply),
 	.run = ctl_server_drain,
 };
 
@@ -194,6 +177,7 @@ const struct command command_server_undrain = {
 	.help = server_undrain_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(drain_reply),
 	.run = ctl_server_undrain,
 };
 
@@ -213,5 +197,6 @@ const struct command command_server_forget = {
 	.help = server_forget_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(forget_reply),
 	.run = ctl_server_forget,
 };

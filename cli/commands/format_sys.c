@@ -85,18 +85,14 @@ static char *site_lines(const struct config *c, const struct cluster_status *sta
 {
 	const struct status_vote *vote = status_find_vote(status, hint);
 	const char *name = vote ? vote->site : "";
-	const json_t *site;
-	size_t i;
 
-	json_array_foreach(status_section(status, "sites"), i, site) {
-		const uint64_t id = ctl_number(site, "id");
-
-		if (!ctl_is(site, "name", name))
+	FOR_EACH_IN(site, &status->all_sites) {
+		if (strcmp(site->name, name) != 0)
 			continue;
 		for (const struct map_site *s = c->site; s < c->site + c->sites; s++)
-			if (s->id == id || strcmp(s->name, name) == 0)
+			if (s->id == site->id || strcmp(s->name, name) == 0)
 				return mem_printf("site = %s\n", s->name);
-		return mem_printf("site = %s\n\n[site %s]\nid = %" PRIu64 "\n", name, name, id);
+		return mem_printf("site = %s\n\n[site %s]\nid = %" PRIu32 "\n", name, name, site->id);
 	}
 	return mem_printf("%s", "");
 }

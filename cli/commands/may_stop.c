@@ -141,7 +141,7 @@ static char *what_waits(const struct cluster_status *status, const struct server
 		return mem_printf("project %s has fewer sites than the cluster: its programs may wait "
 		                  "until %s is back",
 		                  narrow, here);
-	if (sites == 2 && status->alone_policy == ALONE_POLICY_GO_ON)
+	if (sites == 2 && status->policy.alone == ALONE_POLICY_GO_ON)
 		return mem_printf("the other site goes on alone where it has to: writes made until %s "
 		                  "is back would be lost with that site",
 		                  here);

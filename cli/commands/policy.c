@@ -5,7 +5,8 @@
 #include <stdio.h>
 
 #include "cli/trash/trash.h"
-#include "common/server/admin.h"
+#include "common/admin/verbs/policy.h"
+#include "common/base/text.h"
 
 static const struct command_option option_alone = {.name = "alone", .has_value = true};
 static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
@@ -14,19 +15,20 @@ static const struct command_option option_scrub_every = {.name = "scrub-every", 
 static const struct command_option option_rebuild_after = {.name = "rebuild-after", .has_value = true};
 static const struct command_option option_trash = {.name = "trash", .has_value = true};
 
+enum { TIME_SCRUB, TIME_REBUILD, TIME_TRASH }; /* the rows below */
+
 static const struct time_setting {
 	const struct command_option *option;
-	const char *key;
 	const char *none;                        /* the word for 0 seconds */
 	const char *meaning, *meaning_of_none; /* for policy show */
 } time_settings[] = {
-	{&option_scrub_every, "scrub_every_s", "never",
+	{&option_scrub_every, "never",
 	 "a disk's next scrub begins that long after its last one ended",
 	 "only distcloud scrub begins a scrub"},
-	{&option_rebuild_after, "rebuild_after_s", "never",
+	{&option_rebuild_after, "never",
 	 "the data of a disk that is dead for that long is rebuilt on the others of its site",
 	 "the data of a dead disk is rebuilt only on your command"},
-	{&option_trash, "trash_s", "off", "deleted files are kept for that long", "deleted files are gone"},
+	{&option_trash, "off", "deleted files are kept for that long", "deleted files are gone"},
 };
 
 #define FOR_EACH_TIME(t)                                                                                       \
@@ -41,16 +43,14 @@ void ctl_warn_of_two_sites(void)
 	puts(ctl_two_sites_note);
 }
 
-static void print_times(const json_t *policy)
+static void print_time(const struct time_setting *t, bool known, uint64_t seconds)
 {
-	FOR_EACH_TIME(t) {
-		const nsec_t time = (nsec_t)ctl_number(policy, t->key) * NSEC_SEC;
-		char text[TIME_TEXT_BYTES];
+	const nsec_t time = (nsec_t)seconds * NSEC_SEC;
+	char text[TIME_TEXT_BYTES];
 
-		if (json_object_get(policy, t->key))
-			printf("%s: %s: %s\n", t->option->name, time ? time_format(time, text) : t->none,
-			       time ? t->meaning : t->meaning_of_none);
-	}
+	if (known)
+		printf("%s: %s: %s\n", t->option->name, time ? time_format(time, text) : t->none,
+		       time ? t->meaning : t->meaning_of_none);
 }
 
 /* False: it is neither whole seconds nor the word for none. */
@@ -86,56 +86,65 @@ static bool sets_a_time(const struct ctl *c)
 	return false;
 }
 
-static void add_times(const struct ctl *c, json_t *args)
+static bool take_time(const struct ctl *c, const struct time_setting *t, uint64_t *seconds)
 {
-	uint64_t seconds;
-
-	FOR_EACH_TIME(t)
-		if (ctl_has(c, t->option) && seconds_given(ctl_value(c, t->option), t, &seconds))
-			admin_put(args, t->key, seconds);
+	return ctl_has(c, t->option) && seconds_given(ctl_value(c, t->option), t, seconds);
 }
 
-static void print_policy(const json_t *policy)
+static bool take_text(const struct ctl *c, const struct command_option *option, const char **text)
 {
-	if (strcmp(ctl_text(policy, "alone"), "go-on") == 0)
+	*text = ctl_has(c, option) ? ctl_value(c, option) : "";
+	return ctl_has(c, option);
+}
+
+static void print_policy(const struct cluster_policy *policy)
+{
+	if (policy->alone == ALONE_POLICY_GO_ON)
 		puts("alone:    go-on: when one of two data sites is away, the other goes on; writes made "
 		     "while a site is away would be lost with the other site");
 	else
 		puts("alone:    wait: when one of two data sites is away, fsync waits until it is back");
-	if (*ctl_text(policy, "prefer"))
-		printf("prefer:   %s, if only the link is cut and nothing else decides\n",
-		       ctl_text(policy, "prefer"));
-	if (*ctl_text(policy, "verdict"))
-		printf("verdict:  the link was cut, and %s goes on\n", ctl_text(policy, "verdict"));
-	if (!json_is_true(json_object_get(policy, "applies")))
+	if (*policy->prefer)
+		printf("prefer:   %s, if only the link is cut and nothing else decides\n", policy->prefer);
+	if (*policy->verdict)
+		printf("verdict:  the link was cut, and %s goes on\n", policy->verdict);
+	if (!policy->applies)
 		puts("notice:   alone and prefer have no effect now: they need exactly two sites with core "
 		     "servers");
-	if (strcmp(ctl_text(policy, "compression"), "on") == 0)
+	if (policy->compression == COMPRESSION_POLICY_ON)
 		puts("compression: on: file data is compressed between sites, unless the link is too fast");
 	else
 		puts("compression: off");
-	print_times(policy);
+	print_time(&time_settings[TIME_SCRUB], policy->has.scrub_every_s, policy->scrub_every_s);
+	print_time(&time_settings[TIME_REBUILD], policy->has.rebuild_after_s, policy->rebuild_after_s);
+	print_time(&time_settings[TIME_TRASH], policy->has.trash_s, policy->trash_s);
 }
 
 static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 {
-	const char *alone = ctl_value(c, &option_alone), *prefer = ctl_value(c, &option_prefer);
-	const char *compression = ctl_value(c, &option_compression);
-	json_t *args = json_pack("{s:s*, s:s*, s:s*}", "alone", alone, "prefer", prefer, "compression",
-	                         compression);
-	const char *verb = sets_a_time(c) ? "policy-times" : compression ? "policy-compression" : "policy";
-	const struct shown policy = {verb, "policy", NULL, print_policy};
+	struct policy_request in = {0};
+	struct cluster_policy policy;
 	enum ctl_exit code;
 
-	if (!args)
+	in.has.alone = take_text(c, &option_alone, &in.alone);
+	in.has.prefer = take_text(c, &option_prefer, &in.prefer);
+	in.has.compression = take_text(c, &option_compression, &in.compression);
+	in.has.scrub_every_s = take_time(c, &time_settings[TIME_SCRUB], &in.scrub_every_s);
+	in.has.rebuild_after_s = take_time(c, &time_settings[TIME_REBUILD], &in.rebuild_after_s);
+	in.has.trash_s = take_time(c, &time_settings[TIME_TRASH], &in.trash_s);
+	if (!text_is_utf8(in.alone) || !text_is_utf8(in.prefer) || !text_is_utf8(in.compression))
 		return fail_with(CTL_USAGE, "--alone, --prefer and --compression take text; "
 		                 "see distcloud policy set --help");
-	add_times(c, args);
-	code = ctl_has(c, &option_trash) ? trash_confirm_time(c, ctl_number(args, "trash_s")) : CTL_OK;
-	if (code == CTL_OK)
-		code = ctl_show(c, &policy, args);
-	json_decref(args);
-	return code;
+	if (in.has.trash_s && (code = trash_confirm_time(c, in.trash_s)) != CTL_OK)
+		return code;
+	if (!(sets_a_time(c)       ? CALL_LEADER_ABOUT(c, "policy", policy_times, &in, &policy)
+	      : in.has.compression ? CALL_LEADER_ABOUT(c, "policy", policy_compression, &in, &policy)
+	                           : CALL_LEADER_ABOUT(c, "policy", policy, &in, &policy)))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(cluster_policy, &policy);
+	print_policy(&policy);
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
@@ -155,6 +164,7 @@ const struct command command_policy_show = {
 	        "Says what happens when one of exactly two data sites is away, whether file data is\n"
 	        "compressed between sites, how often disks are scrubbed, when a dead one is rebuilt, and\n"
 	        "how long deleted files are kept.\n",
+	.results = RESULT(cluster_policy),
 	.run = ctl_policy_show,
 };
 
@@ -180,6 +190,7 @@ const struct command command_policy_set = {
 	.help = policy_set_help,
 	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,
 	                   &option_rebuild_after, &option_trash, &option_yes),
+	.results = RESULT(cluster_policy),
 	.check = check_times,
 	.run = ctl_policy_set,
 };

@@ -4,31 +4,28 @@
 #include <stdio.h>
 
 #include "common/admin/limits.h"
+#include "common/admin/verbs/policy.h"
 
 #define PAUSE_USUAL (4 * 3600 * NSEC_SEC)
 
-static void print_pause(const json_t *reply)
+static enum ctl_exit pause_for(struct ctl *c, nsec_t time)
 {
-	const nsec_t time = (nsec_t)ctl_number(reply, "paused_s") * NSEC_SEC;
+	const struct pause_request in = {.seconds = (uint64_t)(time / NSEC_SEC)};
+	struct pause_reply reply;
 	char text[TIME_TEXT_BYTES];
 
-	if (time)
+	if (!CALL_LEADER_ABOUT(c, "rebuilds", rebuild_pause, &in, &reply))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(pause_reply, &reply);
+	if (reply.paused_s)
 		printf("rebuilds: none begins for %s, or until distcloud rebuild resume\n",
-		       time_format(time, text));
-	else if (json_is_true(json_object_get(reply, "changed")))
+		       time_format((nsec_t)reply.paused_s * NSEC_SEC, text));
+	else if (reply.changed)
 		puts("rebuilds: the pause has ended");
 	else
 		puts("rebuilds: nothing to do, they are not paused");
-}
-
-static enum ctl_exit pause_for(struct ctl *c, nsec_t time)
-{
-	const struct shown pause = {"rebuild-pause", "rebuilds", NULL, print_pause};
-	json_t *args = json_pack("{s:I}", "seconds", (json_int_t)(time / NSEC_SEC));
-	const enum ctl_exit code = ctl_show(c, &pause, args);
-
-	json_decref(args);
-	return code;
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_rebuild_pause(struct ctl *c, const char *text)
@@ -57,6 +54,7 @@ const struct command command_rebuild_pause = {
 	.summary = "rebuild no dead disk during maintenance",
 	.help = rebuild_pause_help,
 	.arguments_max = 1,
+	.results = RESULT(pause_reply),
 	.run = ctl_rebuild_pause,
 };
 
@@ -66,5 +64,6 @@ const struct command command_rebuild_resume = {
 	.help = "usage: distcloud rebuild resume\n\n"
 		"Ends a pause. Disks that have been down for longer than policy set --rebuild-after allows\n"
 		"are rebuilt at once.\n",
+	.results = RESULT(pause_reply),
 	.run = ctl_rebuild_resume,
 };

@@ -16,17 +16,6 @@ struct waiting {
 	bool said;
 };
 
-static json_t *order_args(const struct vote_wish_text *wish, unsigned n)
-{
-	json_t *servers = json_array();
-
-	for (unsigned i = 0; i < n; i++)
-		json_array_append_new(servers,
-		                      json_pack("{s:I, s:s, s:s*}", "id", (json_int_t)wish[i].id, "goal",
-		                                hint_goal_name(wish[i].goal), "addr", wish[i].addr));
-	return json_pack("{s:o}", "servers", servers);
-}
-
 /* False once it has waited for the same thing for as long as the command may. */
 static bool advances(const struct ctl *c, struct waiting *w, const char *text)
 {
@@ -58,77 +47,62 @@ static enum ctl_exit give_up(const struct waiting *w, bool under_way)
 	return under_way ? CTL_DEGRADED : CTL_FAILED;
 }
 
-enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish, unsigned n, json_t **done)
+enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_change *wish, unsigned n,
+                               struct vote_reply *done)
 {
 	struct waiting w = {.said_at = clock_boottime()};
-	json_t *args = order_args(wish, n), *reply = NULL;
-	enum ctl_exit code = CTL_FAILED;
-	bool changed = false;
-	int rc;
+	struct vote_request in = {0};
 
-	while ((rc = ctl_ask_leader(c, "vote", args, &reply)) == 0) {
-		const bool under_way = strcmp(ctl_text(reply, "state"), "under-way") == 0;
-
-		if (strcmp(ctl_text(reply, "state"), "done") == 0) {
-			json_object_set_new(reply, "changed", json_boolean(changed));
-			*done = json_incref(reply);
-			code = CTL_OK;
-			break;
-		}
-		if (!advances(c, &w, ctl_text(reply, "waits"))) {
-			code = give_up(&w, under_way);
-			break;
-		}
-		changed = true;
-		if (under_way)
-			json_object_set_new(args, "watch", json_true());
-		json_decref(reply);
-		reply = NULL;
+	for (unsigned i = 0; i < n; i++)
+		LIST_NEW(ctl_arena(), &in.servers, .id = wish[i].id, .goal = wish[i].goal,
+		         .addr = wish[i].addr);
+	for (bool changed = false; CALL_LEADER_ABOUT(c, "vote", vote, &in, done); changed = true) {
+		FIELD_SET(done, changed, changed);
+		if (done->state == VOTE_STATE_DONE)
+			return CTL_OK;
+		if (!advances(c, &w, done->waits))
+			return give_up(&w, done->state == VOTE_STATE_UNDER_WAY);
+		in.watch |= done->state == VOTE_STATE_UNDER_WAY;
 		ask_pause(c->ask, ASK_EVERY);
 	}
-	if (rc == -EREMOTEIO)
-		fail("vote: %s", ctl_text(reply, "error"));
-	json_decref(reply);
-	json_decref(args);
-	return code;
+	return CTL_FAILED;
 }
 
 /* --- the commands --- */
 
 static const struct command_option option_no_vote = {.name = "no-vote"};
 
-static void say_done(const json_t *done, const struct vote_wish_text *wish, unsigned n)
+static void say_done(const struct vote_reply *done, const struct vote_change *wish, unsigned n)
 {
 	static const char *const results[] = {
 		[HINT_GOAL_VOTE] = "votes",
 		[HINT_GOAL_NO_VOTE] = "keeps a copy of the catalog, without a vote",
 		[HINT_GOAL_GONE] = "is removed: disable its service, and delete its directory",
 	};
-	const json_t *voters = json_object_get(done, "voters"), *id;
-	const size_t votes = json_array_size(voters);
+	const size_t votes = done->voters.n;
 	size_t i;
 
-	if (!json_is_true(json_object_get(done, "changed")))
+	if (!done->changed)
 		printf("nothing to do, it is so already\n");
 	for (i = 0; i < n; i++)
 		printf("hint server %" PRIu32 " %s\n", wish[i].id, results[wish[i].goal]);
 	printf("votes:");
-	json_array_foreach(voters, i, id)
-		printf(" %" JSON_INTEGER_FORMAT, json_integer_value(id));
+	for (i = 0; i < votes; i++)
+		printf(" %" PRIu64, done->voters.at[i]);
 	putchar('\n');
 	if (votes % 2 == 0)
 		printf("warning: %zu votes survive no more failures than %zu: add or remove one\n", votes,
 		       votes - 1);
 }
 
-static bool take_wish(const struct ctl *c, const char *text, enum hint_goal goal, struct vote_wish_text *out)
+static bool take_wish(const struct ctl *c, const char *text, enum hint_goal goal, struct vote_change *out)
 {
 	char *end;
 	const unsigned long id = strtoul(text, &end, 10);
 
 	if (*end != '\0' || id == 0 || id >= SERVER_LEADER)
 		return fail("%s is no server's number; see distcloud server list", text);
-	*out = (struct vote_wish_text){(server_id_t)id, goal, NULL};
+	*out = (struct vote_change){.id = (server_id_t)id, .goal = goal};
 	for (unsigned i = 0; i < c->config->hints; i++)
 		if (c->config->hint[i].id == id && config_is_address(c->config->hint[i].addr))
 			out->addr = c->config->hint[i].addr;
@@ -137,8 +111,8 @@ static bool take_wish(const struct ctl *c, const char *text, enum hint_goal goal
 
 static enum ctl_exit vote(struct ctl *c, enum hint_goal first_goal, enum hint_goal other_goals)
 {
-	struct vote_wish_text wish[CONFIG_HINTS_MAX];
-	json_t *done = NULL;
+	struct vote_change wish[CONFIG_HINTS_MAX];
+	struct vote_reply done;
 	enum ctl_exit code;
 	unsigned n = 0;
 
@@ -150,10 +124,9 @@ static enum ctl_exit vote(struct ctl *c, enum hint_goal first_goal, enum hint_go
 	}
 	code = ctl_change_votes(c, wish, n, &done);
 	if (code == CTL_OK && c->json)
-		code = ctl_print_json(done);
+		code = PRINT_JSON(vote_reply, &done);
 	else if (code == CTL_OK)
-		say_done(done, wish, n);
-	json_decref(done);
+		say_done(&done, wish, n);
 	return code;
 }
 
@@ -190,6 +163,7 @@ const struct command command_vote_add = {
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(&option_no_vote),
+	.results = RESULT(vote_reply),
 	.run = ctl_vote_add,
 };
 
@@ -206,6 +180,7 @@ const struct command command_vote_remove = {
 	.help = vote_remove_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.results = RESULT(vote_reply),
 	.run = ctl_vote_remove,
 };
 
@@ -219,5 +194,6 @@ const struct command command_vote_move = {
 	        "Exit code 1 as with vote add.\n",
 	.arguments_min = 2,
 	.arguments_max = 2,
+	.results = RESULT(vote_reply),
 	.run = ctl_vote_move,
 };

@@ -149,6 +149,13 @@ struct plan {
 	struct outcome outcome;
 };
 
+#define RESCUE_RESULT_FIELDS(X) \
+	X(NUMBER, certain, DOC("files, as are the next three")) \
+	X(NUMBER, may_be_old) X(NUMBER, incomplete) X(NUMBER, missing) \
+	X(NUMBER, bytes) X(NUMBER, snapshots_left_out) X(NUMBER, attributes_unset) \
+	X(PATH, image, NULLABLE, DOC("its path"))
+SCHEMA(rescue_result, RESCUE_RESULT_FIELDS);
+
 struct rescue {
 	struct ctl *c;
 	const char *to, *image_given; /* the options */
@@ -180,7 +187,7 @@ struct rescue {
 	FILE *report;
 	uint64_t count[VERDICTS], expected, bytes;
 	uint64_t left_out;      /* snapshots */
-	json_t *listed;         /* the first files that are not certain */
+	struct text_list listed; /* the first files that are not certain */
 	nsec_t progress_at;
 	bool progress_open;     /* a line on the terminal is to be overwritten */
 };

@@ -8,7 +8,6 @@
 #include "cli/rescue/report.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "cli/commands/commands.h"
 
 #define LISTED_MAX 20
@@ -16,7 +15,6 @@
 #define PROGRESS_IN_LOG (10 * NSEC_SEC)
 
 static const char *const verdict_text[VERDICTS] = {"certain", "may be old", "incomplete", "missing"};
-static const char *const verdict_key[VERDICTS] = {"certain", "may_be_old", "incomplete", "missing"};
 
 static const struct {
 	enum remark remark;
@@ -131,7 +129,6 @@ static void print_sources(const struct rescue *r, FILE *f, const char *before)
 
 bool report_open(struct rescue *r)
 {
-	r->listed = json_array();
 	r->report = target_report(&r->target);
 	if (!r->report)
 		return report_fail(r, "cannot write to %s: %s", ctl_shown(r->to), err_text(-errno));
@@ -182,8 +179,9 @@ void report_file(struct rescue *r, const char *path, file_id_t ino, const struct
 	print_remarks(r->report, o);
 	fputc('\n', r->report);
 	fflush(r->report); /* so that it is true of a rescue that is interrupted */
-	if (verdict >= INCOMPLETE && json_array_size(r->listed) < LISTED_MAX)
-		json_array_append_new(r->listed, json_sprintf("%-11s %s", verdict_text[verdict], path));
+	if (verdict >= INCOMPLETE && r->listed.n < LISTED_MAX)
+		LIST_APPEND(ctl_arena(), &r->listed,
+		            arena_printf(ctl_arena(), "%-11s %s", verdict_text[verdict], path));
 }
 
 void report_left_out(struct rescue *r, const char *path, file_id_t ino)
@@ -218,24 +216,17 @@ static void print_summary(const struct rescue *r, FILE *f, const char *before)
 
 static enum ctl_exit print_json(const struct rescue *r)
 {
-	json_t *o = json_object();
-	enum ctl_exit code;
+	const struct rescue_result result = {
+		.certain = r->count[CERTAIN], .may_be_old = r->count[MAY_BE_OLD],
+		.incomplete = r->count[INCOMPLETE], .missing = r->count[MISSING], .bytes = r->bytes,
+		.snapshots_left_out = r->left_out, .attributes_unset = r->target.unset,
+		.image = r->catalog ? r->catalog_path : NULL};
 
-	for (unsigned v = 0; v < VERDICTS; v++)
-		admin_put(o, verdict_key[v], r->count[v]);
-	admin_put(o, "bytes", r->bytes);
-	admin_put(o, "snapshots_left_out", r->left_out);
-	admin_put(o, "attributes_unset", r->target.unset);
-	json_object_set_new(o, "image", r->catalog ? admin_path(r->catalog_path) : json_null());
-	code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+	return PRINT_JSON(rescue_result, &result);
 }
 
 enum ctl_exit report_finish(struct rescue *r)
 {
-	const json_t *line;
-	size_t i;
 	int rc;
 
 	end_progress(r);
@@ -248,8 +239,8 @@ enum ctl_exit report_finish(struct rescue *r)
 	if (r->c->json && print_json(r) != CTL_OK)
 		return CTL_FAILED;
 	if (!r->c->json) {
-		json_array_foreach(r->listed, i, line)
-			puts(json_string_value(line));
+		FOR_EACH_IN(line, &r->listed)
+			puts(line);
 		print_summary(r, stdout, "");
 		printf("report:   %s/report.txt has a line for each file\n", ctl_shown(r->to));
 	}

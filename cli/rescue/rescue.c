@@ -48,7 +48,6 @@ static enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 		code = report_finish(r);
 	if (r->report)
 		fclose(r->report);
-	json_decref(r->listed);
 	target_close(&r->target);
 	sources_close(r);
 	mem_free(r->pages.data);
@@ -76,5 +75,6 @@ const struct command command_rescue = {
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(&option_to, &option_image, &option_snapshots),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(rescue_result),
 	.run = ctl_rescue,
 };

@@ -3,7 +3,6 @@
 #include "cli/restore/restore.h"
 
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "common/server/state_dir.h"
 #include "cli/host/ownership.h"
 #include "cli/setup/setup.h"
@@ -14,7 +13,7 @@
 struct rejoin {
 	struct ctl c;
 	struct config config; /* with the hint servers that the token leads to */
-	json_t *restored;
+	struct restored_reply restored;
 	struct cluster_status *status;
 	struct hint_list hints;
 	bool changed, unfinished;
@@ -41,17 +40,13 @@ PRINTF(2, 3) static void say(struct rejoin *j, const char *fmt, ...)
 
 /* --- the command's own certificate --- */
 
-static void take_hints(struct rejoin *j, const json_t *hints)
+static void take_hints(struct config *c, const struct join_hint_list *hints)
 {
-	const json_t *o;
+	for (c->hints = 0; c->hints < CONFIG_HINTS_MAX && c->hints < hints->n; c->hints++) {
+		const struct join_hint *o = hints->at[c->hints];
 
-	j->config.hints = 0;
-	while (j->config.hints < CONFIG_HINTS_MAX && (o = json_array_get(hints, j->config.hints))) {
-		struct config_hint *h = &j->config.hint[j->config.hints++];
-
-		*h = (struct config_hint){.id = (server_id_t)ctl_number(o, "id"),
-		                          .vote = json_is_true(json_object_get(o, "vote"))};
-		snprintf(h->addr, sizeof(h->addr), "%s", ctl_text(o, "addr"));
+		c->hint[c->hints] = (struct config_hint){.id = o->id, .vote = o->vote};
+		snprintf(c->hint[c->hints].addr, ADDR_TEXT_MAX, "%s", o->addr);
 	}
 }
 
@@ -60,10 +55,9 @@ static bool show_token(struct rejoin *j)
 	struct ctl_keys *k = j->c.keys;
 	uint8_t ca[TLS_FINGERPRINT_BYTES];
 	char why[CONFIG_PATH_MAX + 128];
-	bool refused = false, good;
 	struct tls_key key;
 	struct token token;
-	json_t *answer;
+	struct join_answer answer;
 
 	if (join_read_token(j->c.arguments, &token) != CTL_OK)
 		return false;
@@ -72,23 +66,21 @@ static bool show_token(struct rejoin *j)
 		return true;
 	if (tls_key_new(&key) < 0)
 		return fail("OpenSSL makes no key");
-	answer = stranger_ask(&token, &key, NULL, j->c.timeout, &refused);
-	good = answer && (ctl_number(answer, "cluster") == j->config.cluster ||
-	                  fail("the token is of another cluster than %s", j->c.config_path));
-	good = good && (!ctl_number(answer, "project") ||
-	                fail("that token was for a member of a project, and is used up: this machine "
-	                     "needs one from distcloud invite without --project"));
-	good = good && (ctl_take_cert(answer, &key, &j->ring) ||
-	                fail("the cluster has sent a certificate that is not this machine's"));
-	good = good &&
-		(keyring_save(&j->ring, KEYRING_ALL, k->dir, why, sizeof(why)) == 0 || fail("%s", why));
-	if (good) {
-		k->ring = j->ring;
-		ask_use_keys(j->c.ask, &k->ring, k->dir);
-		take_hints(j, json_object_get(answer, "hints"));
-	}
-	json_decref(answer);
-	return good;
+	if (!stranger_ask(&token, &key, NULL, j->c.timeout, &answer))
+		return false;
+	if (answer.welcome.cluster != j->config.cluster)
+		return fail("the token is of another cluster than %s", j->c.config_path);
+	if (answer.welcome.project)
+		return fail("that token was for a member of a project, and is used up: this machine "
+		            "needs one from distcloud invite without --project");
+	if (!ctl_take_cert(&answer.admin_cert, &key, &j->ring))
+		return fail("the cluster has sent a certificate that is not this machine's");
+	if (keyring_save(&j->ring, KEYRING_ALL, k->dir, why, sizeof(why)) != 0)
+		return fail("%s", why);
+	k->ring = j->ring;
+	ask_use_keys(j->c.ask, &k->ring, k->dir);
+	take_hints(&j->config, &answer.welcome.hints);
+	return true;
 }
 
 /* The machine of the restore has the new CA's key. Another one may have the old key, with a lower version. */
@@ -122,15 +114,11 @@ static bool start_restored(struct rejoin *j)
 
 static bool ask_cluster(struct rejoin *j)
 {
-	uint8_t bytes[HINT_LIST_BYTES_MAX];
-
-	j->restored = ctl_cert_order(&j->c, "restored", NULL);
-	j->status = j->restored ? ctl_get_status(&j->c) : NULL;
+	j->status = CALL_LEADER(&j->c, restored, NULL, &j->restored) ? ctl_get_status(&j->c) : NULL;
 	if (!j->status)
 		return fail("first run distcloud catalog restore and rejoin on one machine. With TLS, "
 		            "every other one needs a token from distcloud invite there");
-	return hint_list_decode(admin_get_hex(j->restored, "hints", bytes, sizeof(bytes)), &j->hints) == 0 ||
-	       fail("the leader names no hint servers");
+	return hint_list_decode(j->restored.hints, &j->hints) == 0 || fail("the leader names no hint servers");
 }
 
 /* --- one server --- */
@@ -240,7 +228,7 @@ static bool renew_hint(struct rejoin *j)
 	if (!stop(j) || !name_other_voter(j))
 		return false;
 	if (files_exist(dir, "identity")) {
-		if (!directory_set_aside(dir, ctl_number(j->restored, "incarnation"), folder))
+		if (!directory_set_aside(dir, j->restored.state.incarnation, folder))
 			return false;
 		say(j, "keeps its old catalog in %s", ctl_shown(folder));
 	}
@@ -254,11 +242,12 @@ static bool renew_hint(struct rejoin *j)
 static bool rejoin_hint(struct rejoin *j)
 {
 	const bool member = hint_list_find(&j->hints, j->server.id);
-	const struct vote_wish_text wish = {j->server.id, HINT_GOAL_NO_VOTE, j->server.advertise};
-	json_t *done = NULL;
+	const struct vote_change wish = {
+		.id = j->server.id, .goal = HINT_GOAL_NO_VOTE, .addr = j->server.advertise};
+	struct vote_reply done;
 	enum ctl_exit code;
 
-	if (member && (knows_hints(j) || j->server.id == ctl_number(j->restored, "server")))
+	if (member && (knows_hints(j) || j->server.id == j->restored.state.server))
 		return true;
 	if ((!knows_hints(j) && !renew_hint(j)) || !start(j))
 		return false;
@@ -270,21 +259,9 @@ static bool rejoin_hint(struct rejoin *j)
 		return true;
 	}
 	code = ctl_change_votes(&j->c, &wish, 1, &done);
-	json_decref(done);
 	if (code != CTL_FAILED)
 		say(j, "is a member without a vote: see distcloud vote add");
 	return code != CTL_FAILED;
-}
-
-static bool was_absent(const struct rejoin *j)
-{
-	const json_t *id;
-	size_t i;
-
-	json_array_foreach(json_object_get(j->restored, "absent"), i, id)
-		if (json_integer_value(id) == j->server.id)
-			return true;
-	return false;
 }
 
 /* The restore has left all files that it may have to a recovery, so nothing on its disk can do harm. */
@@ -301,9 +278,9 @@ static bool admit(struct rejoin *j)
 		return true;
 	}
 	*inventory_grow(&q, 1) = INVENTORY_FENCE;
-	inventory_put_u64(&q, ctl_number(j->restored, "incarnation"));
-	inventory_put_u64(&q, ctl_number(j->restored, "timeline"));
-	inventory_put_u64(&q, ctl_number(j->restored, "index"));
+	inventory_put_u64(&q, j->restored.state.incarnation);
+	inventory_put_u64(&q, j->restored.timeline);
+	inventory_put_u64(&q, j->restored.index);
 	buffer = mem_new(INVENTORY_BYTES_MAX);
 	rc = restore_ask_core(&j->c, j->server.id, j->server.advertise, (struct span){q.p, (uint32_t)q.len},
 	                      buffer, &answer);
@@ -338,7 +315,7 @@ static bool rejoin_server(struct rejoin *j)
 		if (j->name)
 			say(j, "is restarted");
 	}
-	return !core || !was_absent(j) || admit(j);
+	return !core || !numbers_have(&j->restored.state.absent, j->server.id) || admit(j);
 }
 
 /* One server that fails does not keep the others out. */
@@ -373,7 +350,6 @@ static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 	struct rejoin *j = mem_new(sizeof(*j));
 	enum ctl_exit code = CTL_FAILED;
 	char *path = realpath(c->config_path, NULL); /* servers get it, and run in another directory */
-	json_t *o;
 
 	j->c = *c;
 	j->config = *c->config;
@@ -383,13 +359,11 @@ static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 	if (is_no_member(c) && (token ? show_token(j) : start_restored(j) && use_own_authority(j)) &&
 	    ask_cluster(j) && rejoin_machine(j))
 		code = j->unfinished ? CTL_DEGRADED : CTL_OK;
-	o = json_pack("{s:b}", "changed", j->changed);
-	if (code != CTL_FAILED && c->json && ctl_print_json(o) != CTL_OK)
+	if (code != CTL_FAILED && c->json &&
+	    PRINT_JSON(change_reply, &(struct change_reply){.changed = j->changed}) != CTL_OK)
 		code = CTL_FAILED;
 	else if (code == CTL_OK && !c->json && !j->changed)
 		puts("no server of this configuration needs anything");
-	json_decref(o);
-	json_decref(j->restored);
 	free(path);
 	mem_free(j);
 	return code;
@@ -408,5 +382,6 @@ const struct command command_catalog_rejoin = {
 	.summary = "after that, change this machine's servers over to it",
 	.help = catalog_rejoin_help,
 	.arguments_max = ARGUMENTS_ANY,
+	.results = RESULT(change_reply),
 	.run = ctl_catalog_rejoin,
 };

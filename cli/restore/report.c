@@ -5,7 +5,6 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/server/admin.h"
 #include "cli/commands/commands.h"
 #include "cli/host/system.h"
 
@@ -121,24 +120,17 @@ void restore_say_result(const struct restore_report *r, const struct restore_res
 		printf("%s%s\n", i == 0 ? "first:    " : "          ", r->first[i]);
 }
 
-json_t *restore_result_json(const struct restore_source *s, const struct restore_result *result)
+struct restore_summary restore_summarize(const struct restore_source *s, const struct restore_result *result)
 {
-	json_t *o = json_object(), *absent = json_array(), *counts = json_object();
+	struct restore_summary out = {
+		.source = s->path, .source_ms = s->wall / NSEC_MSEC, .age_seconds = age_seconds(s),
+		.incarnation = result->incarnation, .young_projects = result->young_projects,
+		.present = result->present, .files = result->files, .unclean = result->unclean,
+		.reported = result->reported};
 
 	for (unsigned i = 0; i < result->absents; i++)
-		json_array_append_new(absent, json_integer(result->absent[i]));
+		numbers_append(ctl_arena(), &out.absent, result->absent[i]);
 	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
-		admin_put(counts, findings[i].word, result->count[i]);
-	json_object_set_new(o, "source", admin_path(s->path));
-	admin_put(o, "source_ms", s->wall / NSEC_MSEC);
-	admin_put(o, "age_seconds", age_seconds(s));
-	admin_put(o, "incarnation", result->incarnation);
-	admin_put(o, "present", result->present);
-	json_object_set_new(o, "absent", absent);
-	admin_put(o, "files", result->files);
-	admin_put(o, "unclean", result->unclean);
-	admin_put(o, "young_projects", result->young_projects);
-	admin_put(o, "reported", result->reported);
-	json_object_set_new(o, "findings", counts);
-	return o;
+		LIST_NEW(ctl_arena(), &out.findings, .name = findings[i].word, .value = result->count[i]);
+	return out;
 }

@@ -1,9 +1,10 @@
 /* distcloud catalog restore, and finish. */
 #include "cli/restore/restore.h"
 
+#include "common/admin/verbs/server_files.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "common/server/state_dir.h"
 #include "hint-server/catalog/certs.h"
 #include "cli/host/system.h"
@@ -36,25 +37,27 @@ struct run {
 
 /* --- asking --- */
 
-static void say_no_answer(struct ctl *c, server_id_t id, const char *addr, int rc, json_t *reply)
+static void say_no_answer(struct ctl *c, server_id_t id, const char *addr, int rc,
+                          const struct admin_refusal *refusal)
 {
-	const char *why =
-		rc == -EPERM ? ask_why(c->ask) : rc == -EREMOTEIO ? ctl_text(reply, "error") : "no answer";
+	const char *why = rc == -EPERM ? ask_why(c->ask) : rc == -EREMOTEIO ? refusal->error : "no answer";
 
-	if (ctl_lacks_verb(reply))
+	if (refusal_lacks_verb(refusal))
 		why = "it runs an older release; install this one, and restart it";
 	fail("core server %" PRIu32 " at %s: %s", id, addr, ctl_shown(why));
 }
 
 /* Only a server that has accepted the connection is waited for. Every question may be repeated. */
-static int ask_once(struct ctl *c, server_id_t id, const char *addr, json_t *args, nsec_t within,
-                    json_t **reply)
+static int ask_once(struct ctl *c, server_id_t id, const char *addr, struct span question, nsec_t within,
+                    struct inventory_reply *reply, struct admin_refusal *refusal)
 {
+	const struct inventory_request in = {.bytes = question};
 	const nsec_t first = ask_connected(c->ask, id) ? within : MIN(within, CONNECT_WITHIN);
-	const int rc = ask(c->ask, id, addr, id, "inventory", args, first, reply);
+	const int rc = CALL_AT(c->ask, id, addr, id, first, inventory, &in, reply, refusal);
 
-	return rc == -ETIMEDOUT && first < within ? ask(c->ask, id, addr, id, "inventory", args, within, reply)
-	                                          : rc;
+	return rc == -ETIMEDOUT && first < within
+	               ? CALL_AT(c->ask, id, addr, id, within, inventory, &in, reply, refusal)
+	               : rc;
 }
 
 int restore_ask_core(struct ctl *c, server_id_t id, const char *addr, struct span question, uint8_t *buffer,
@@ -62,44 +65,44 @@ int restore_ask_core(struct ctl *c, server_id_t id, const char *addr, struct spa
 {
 	const nsec_t begun = clock_boottime();
 	const nsec_t within = question.p[0] == INVENTORY_MEET ? c->timeout : MAX(c->timeout, ANSWER_WITHIN);
-	json_t *args = json_object(), *reply = NULL;
+	CTL_ARENA_SCOPE;
+	struct admin_refusal refusal;
+	struct inventory_reply reply;
 	int rc;
 
-	admin_put_hex(args, "bytes", question.p, question.len);
 	ask_connect(c->ask, id, addr);
-	while ((rc = ask_once(c, id, addr, args, within, &reply)) == 0 && !json_object_get(reply, "bytes")) {
-		const bool busy = json_object_get(reply, "busy"); /* its last session is still running out */
+	while ((rc = ask_once(c, id, addr, question, within, &reply, &refusal)) == 0 && !reply.has.bytes) {
+		const bool busy = reply.busy; /* its last session is still running out */
 
 		rc = busy ? -EBUSY : -ETIMEDOUT;
 		if (clock_boottime() > begun + (busy ? c->timeout : within))
 			break;
-		json_decref(reply);
 		ask_pause(c->ask, busy ? 20 * ASK_AGAIN_AFTER : ASK_AGAIN_AFTER);
 	}
+	if (reply.bytes.len > INVENTORY_BYTES_MAX)
+		reply.bytes.len = 0;
 	if (rc == 0)
-		*answer = admin_get_hex(reply, "bytes", buffer, INVENTORY_BYTES_MAX);
+		*answer = (struct span){memcpy(buffer, reply.bytes.p, reply.bytes.len), reply.bytes.len};
 	else if (rc != -EBUSY)
-		say_no_answer(c, id, addr, rc, reply);
-	json_decref(reply);
-	json_decref(args);
+		say_no_answer(c, id, addr, rc, &refusal);
 	return rc;
 }
 
 /* The restored catalog has this release's level, and shuts out a server that does not know it. */
 static int check_level(struct ctl *c, server_id_t id, const char *addr)
 {
-	json_t *reply = NULL;
-	int rc = ask(c->ask, id, addr, id, "stats", NULL, c->timeout, &reply);
+	struct admin_refusal refusal;
+	struct server_stats stats;
+	int rc = CALL_AT(c->ask, id, addr, id, c->timeout, stats, NULL, &stats, &refusal);
 
 	if (rc < 0) {
-		say_no_answer(c, id, addr, rc, reply);
-	} else if (ctl_number(reply, "level_known") < WIRE_LEVEL) {
+		say_no_answer(c, id, addr, rc, &refusal);
+	} else if (stats.level_known < WIRE_LEVEL) {
 		fail("core server %" PRIu32 " at %s runs an older release: it knows level %" PRIu64
-		     ", and the restored catalog has level %d", id, addr, ctl_number(reply, "level_known"),
+		     ", and the restored catalog has level %d", id, addr, stats.level_known,
 		     WIRE_LEVEL);
 		rc = -EPROTONOSUPPORT;
 	}
-	json_decref(reply);
 	return rc;
 }
 
@@ -283,25 +286,20 @@ static void say_what_follows(const struct run *r)
 
 static enum ctl_exit say_done(const struct run *r)
 {
-	enum ctl_exit code = CTL_OK;
-	char *report;
-	json_t *o;
+	struct restore_summary summary = restore_summarize(&r->source, &r->result);
 
 	if (!r->c->json) {
 		restore_say_result(&r->report, &r->result);
 		say_what_follows(r);
 		return r->confirm ? CTL_OK : CTL_DEGRADED;
 	}
-	o = restore_result_json(&r->source, &r->result);
-	report = mem_printf("%s/" RESTORE_REPORT, r->folder);
-	admin_put_bool(o, "changed", r->confirm);
-	admin_put_bool(o, "tls", r->ring.has_ca_key);
+	summary.changed = r->confirm;
+	summary.tls = r->ring.has_ca_key;
 	if (r->confirm)
-		json_object_set_new(o, "report", admin_path(report));
-	code = ctl_print_json(o);
-	json_decref(o);
-	mem_free(report);
-	return code == CTL_OK && !r->confirm ? CTL_DEGRADED : code;
+		summary.report = arena_printf(ctl_arena(), "%s/" RESTORE_REPORT, r->folder);
+	if (PRINT_JSON(restore_summary, &summary) != CTL_OK)
+		return CTL_FAILED;
+	return r->confirm ? CTL_OK : CTL_DEGRADED;
 }
 
 static enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
@@ -331,19 +329,15 @@ static enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
 
 static enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *reply = ctl_cert_order(c, "restored", json_pack("{s:b}", "finish", true));
-	enum ctl_exit code = reply ? CTL_OK : CTL_FAILED;
-	const bool changed = json_is_true(json_object_get(reply, "changed"));
-	json_t *o = json_pack("{s:b}", "changed", changed);
+	struct restored_reply reply;
 
-	if (reply && c->json)
-		code = ctl_print_json(o);
-	else if (reply)
-		puts(changed ? "the restore is finished: core servers now delete what belongs to no file"
-		             : "the restore was finished already");
-	json_decref(o);
-	json_decref(reply);
-	return code;
+	if (!CALL_LEADER(c, restored, &(struct restored_request){.finish = true}, &reply))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(change_reply, &(struct change_reply){.changed = reply.changed});
+	puts(reply.changed ? "the restore is finished: core servers now delete what belongs to no file"
+	                   : "the restore was finished already");
+	return CTL_OK;
 }
 
 static const char catalog_restore_help[] =
@@ -364,6 +358,7 @@ const struct command command_catalog_restore = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_confirm, &option_yes, &option_accept_loss),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(restore_summary),
 	.run = ctl_catalog_restore,
 };
 
@@ -376,5 +371,6 @@ const struct command command_catalog_finish = {
 	.words = "catalog finish",
 	.summary = "end a restore: core servers delete what belongs to no file",
 	.help = catalog_finish_help,
+	.results = RESULT(change_reply),
 	.run = ctl_catalog_finish,
 };

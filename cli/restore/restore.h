@@ -4,6 +4,7 @@
  * at any point: the directory then has the old catalog or the new one, and either is a source for the next. */
 #pragma once
 
+#include "common/admin/verbs/catalog.h"
 #include "hint-server/catalog/restore.h"
 #include "cli/cert/cert.h"
 
@@ -51,4 +52,14 @@ bool restore_report_close(struct restore_report *r); /* durably */
 void restore_report_free(struct restore_report *r);
 void restore_say_source(const struct restore_source *s);
 void restore_say_result(const struct restore_report *r, const struct restore_result *result);
-json_t *restore_result_json(const struct restore_source *s, const struct restore_result *result);
+
+#define RESTORE_SUMMARY_FIELDS(X) \
+	X(FLAG, changed) X(PATH, source) X(NUMBER, source_ms) X(NUMBER, age_seconds) X(NUMBER, incarnation) \
+	X(FLAG, tls) X(NUMBER, young_projects) \
+	X(NUMBER, present, DOC("how many core servers are")) \
+	X(NUMBERS, absent, DOC("the ids of the others")) \
+	X(NUMBER, files) X(NUMBER, unclean, DOC("files")) X(NUMBER, reported, DOC("files")) \
+	X(MAP(named_number), findings, DOC("the reported files by kind")) \
+	X(PATH, report, OPTIONAL, DOC("its path"))
+SCHEMA(restore_summary, RESTORE_SUMMARY_FIELDS);
+struct restore_summary restore_summarize(const struct restore_source *s, const struct restore_result *result);

@@ -9,36 +9,30 @@
 
 #include "cli/base/files.h"
 #include "cli/rescue/report.h"
+#include "common/admin/verbs/catalog.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #define LOOK_EVERY (50 * NSEC_MSEC)
 #define ANSWER_WITHIN NSEC_SEC
-#define PART_BYTES_MAX (1u << 20)
+
+#define SAVED_CATALOG_FIELDS(X) \
+	X(NUMBER, cluster) X(NUMBER, incarnation) X(NUMBER, index) X(NUMBER, level) X(NUMBER, time_ms) \
+	X(ID, server) X(NUMBER, files) X(NUMBER, bytes)
+SCHEMA(saved_catalog, SAVED_CATALOG_FIELDS);
 
 static enum ctl_exit show(const struct ctl *c, const char *path, const char *what,
                           const struct catalog_image *im)
 {
-	enum ctl_exit code;
-	json_t *o;
+	const struct saved_catalog saved = {
+		.cluster = im->cluster, .incarnation = im->incarnation, .index = im->index, .level = im->level,
+		.time_ms = im->wall / NSEC_MSEC, .server = im->server, .files = im->files, .bytes = im->bytes};
 
-	if (!c->json) {
-		printf("%s %s (%s): %s\n", ctl_shown(path), what, ctl_size_text(im->bytes), ctl_image_text(im));
-		return CTL_OK;
-	}
-	o = json_object();
-	admin_put(o, "cluster", im->cluster);
-	admin_put(o, "incarnation", im->incarnation);
-	admin_put(o, "index", im->index);
-	admin_put(o, "level", im->level);
-	admin_put(o, "time_ms", im->wall / NSEC_MSEC);
-	admin_put(o, "server", im->server);
-	admin_put(o, "files", im->files);
-	admin_put(o, "bytes", im->bytes);
-	code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+	if (c->json)
+		return PRINT_JSON(saved_catalog, &saved);
+	printf("%s %s (%s): %s\n", ctl_shown(path), what, ctl_size_text(im->bytes), ctl_image_text(im));
+	return CTL_OK;
 }
 
 /* The image that a restore would take from that directory. */
@@ -101,16 +95,15 @@ static const struct config_hint *choose_hint(struct ctl *c)
 	for (const struct config_hint *h = c->config->hint; h < end; h++)
 		ask_connect(c->ask, h->id, h->addr);
 	for (const struct config_hint *h = c->config->hint; h < end && !leads; h++) {
-		json_t *reply = NULL;
-		const int rc = ask(c->ask, h->id, h->addr, h->id, "stats", NULL, ANSWER_WITHIN, &reply);
-		const json_t *vote = json_object_get(reply, "vote");
+		struct server_stats stats;
 
-		leads = rc == 0 && json_is_true(json_object_get(vote, "leads"));
-		if (rc == 0 && (leads || ctl_number(vote, "applied") > most)) {
+		if (CALL_AT(c->ask, h->id, h->addr, h->id, ANSWER_WITHIN, stats, NULL, &stats, NULL) < 0)
+			continue;
+		leads = stats.vote.leads;
+		if (leads || stats.vote.applied > most) {
 			best = h;
-			most = ctl_number(vote, "applied");
+			most = stats.vote.applied;
 		}
-		json_decref(reply);
 	}
 	if (!best)
 		fail("no hint server of %s answers with a catalog; distcloud status says "
@@ -122,35 +115,29 @@ static const struct config_hint *choose_hint(struct ctl *c)
 	return best;
 }
 
-/* Takes over `args`. NULL, with a message, if there is no answer. */
-static json_t *ask_hint(const struct saving *s, const char *verb, json_t *args)
+/* False, with a message, if there is no answer. */
+static bool ask_hint(const struct saving *s, const struct admin_verb *verb, const void *in, void *out)
 {
-	json_t *reply = NULL;
+	struct admin_refusal refusal;
 	const struct config_hint *h = s->hint;
-	const int rc = ask(s->c->ask, h->id, h->addr, h->id, verb, args, s->c->timeout, &reply);
-	const char *why = rc == -EREMOTEIO ? ctl_text(reply, "error") : err_text(rc);
+	const int rc = rpc_call_at(s->c->ask, h->id, h->addr, h->id, s->c->timeout, verb, in, out, &refusal);
+	const char *why = rc == -EREMOTEIO ? refusal.error : err_text(rc);
 
-	json_decref(args);
-	if (rc == 0)
-		return reply;
-	if (ctl_lacks_verb(reply))
+	if (refusal_lacks_verb(&refusal))
 		why = "it runs an older release; distcloud upgrade says what to do next";
-	fail("hint server %" PRIu32 " gives no image: %s", h->id, ctl_shown(why));
-	json_decref(reply);
-	return NULL;
+	return rc == 0 || fail("hint server %" PRIu32 " gives no image: %s", h->id, ctl_shown(why));
 }
 
-static json_t *order_image(const struct saving *s)
+static bool order_image(const struct saving *s, struct catalog_backup *image)
 {
-	json_t *reply = ask_hint(s, "backup", NULL);
-	const json_int_t ticket = (json_int_t)ctl_number(reply, "ticket");
+	bool good = ask_hint(s, VERB_CALL(backup, NULL, image));
+	const struct catalog_ticket in = {.ticket = image->ticket};
 
-	while (reply && !ctl_number(reply, "time_ms")) {
-		json_decref(reply);
+	while (good && !image->time_ms) {
 		ask_pause(s->c->ask, LOOK_EVERY);
-		reply = ask_hint(s, "backup", json_pack("{sI}", "ticket", ticket));
+		good = ask_hint(s, VERB_CALL(backup, &in, image));
 	}
-	return reply;
+	return good;
 }
 
 static bool cannot_write(const struct saving *s)
@@ -159,25 +146,23 @@ static bool cannot_write(const struct saving *s)
 }
 
 /* If the parts end early, the image is found truncated afterwards. */
-static bool fetch(const struct saving *s, json_t *image)
+static bool fetch(const struct saving *s, const struct catalog_backup *image)
 {
-	uint8_t *buffer = mem_new(PART_BYTES_MAX);
-	bool good = true, more = true;
+	struct backup_read_request in = {.time_ms = image->time_ms, .index = image->index};
 
-	for (uint64_t off = 0; good && more && off < ctl_number(image, "bytes");) {
-		json_t *reply;
-		struct span part;
+	while (in.off < image->bytes) {
+		CTL_ARENA_SCOPE;
+		struct backup_read_reply part;
 
-		admin_put(image, "off", off);
-		reply = ask_hint(s, "backup-read", json_incref(image));
-		part = admin_get_hex(reply, "hex", buffer, PART_BYTES_MAX);
-		good = reply && (write_all(s->fd, part.p, part.len, off) == 0 || cannot_write(s));
-		more = part.len > 0;
-		off += part.len;
-		json_decref(reply);
+		if (!ask_hint(s, VERB_CALL(backup_read, &in, &part)))
+			return false;
+		if (part.bytes.len == 0)
+			break;
+		if (write_all(s->fd, part.bytes.p, part.bytes.len, in.off) != 0)
+			return cannot_write(s);
+		in.off += part.bytes.len;
 	}
-	mem_free(buffer);
-	return good;
+	return true;
 }
 
 static bool put_in_place(const struct saving *s, const char *aside)
@@ -192,13 +177,11 @@ static bool put_in_place(const struct saving *s, const char *aside)
 
 static bool save(struct saving *s, const char *aside, struct catalog_image_reading *r)
 {
-	json_t *image;
+	struct catalog_backup image;
 	bool good;
 
 	s->hint = choose_hint(s->c);
-	image = s->hint ? order_image(s) : NULL;
-	good = image && fetch(s, image);
-	json_decref(image);
+	good = s->hint && order_image(s, &image) && fetch(s, &image);
 	if (good && catalog_image_load(r, aside) < 0)
 		return fail("the image from hint server %" PRIu32 " %s; check its disk", s->hint->id, r->why);
 	return good && put_in_place(s, aside);
@@ -240,6 +223,7 @@ const struct command command_catalog_save = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(saved_catalog),
 	.run = ctl_catalog_save,
 };
 
@@ -257,5 +241,6 @@ const struct command command_catalog_verify = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(saved_catalog),
 	.run = ctl_catalog_verify,
 };

@@ -2,6 +2,7 @@
 #include "cli/setup/setup.h"
 
 #include "common/admin/limits.h"
+#include "common/admin/verbs/policy.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -68,27 +69,21 @@ static bool begin(struct setup *s)
 static bool has_ca(struct setup *s)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout;
-	json_t *certs;
-	bool has = false;
+	struct certs_reply certs;
 
-	while (!has && (certs = ctl_cert_order(&s->ctl, "certs", NULL))) {
-		has = cert_mode_of(certs) == TLS_DEMANDED;
-		json_decref(certs);
-		if (!has && clock_boottime() > end)
+	while (CALL_LEADER(&s->ctl, certs, NULL, &certs) && certs.mode != TLS_DEMANDED) {
+		if (clock_boottime() > end)
 			return fail("the catalog has not taken the certificate authority");
-		if (!has)
-			ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
+		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
 	}
-	return has;
+	return certs.mode == TLS_DEMANDED;
 }
 
 static bool turn_rebuilds_on(struct setup *s)
 {
-	json_t *reply = ctl_cert_order(&s->ctl, "policy-times",
-	                               json_pack("{s:i}", "rebuild_after_s", REBUILD_AFTER_USUAL_S));
+	const struct policy_request in = {.rebuild_after_s = REBUILD_AFTER_USUAL_S};
 
-	json_decref(reply);
-	return reply != NULL;
+	return CALL_LEADER(&s->ctl, policy_times, &in, &(struct cluster_policy){0});
 }
 
 static bool start(struct setup *s)
@@ -106,6 +101,7 @@ static bool start(struct setup *s)
 static enum ctl_exit finish(struct setup *s)
 {
 	char token[INVITATIONS][TOKEN_TEXT_BYTES];
+	const struct text_list tokens = {.at = (const char *[]){token[0], token[1], NULL}, .n = INVITATIONS};
 
 	if (!start(s) || !invite_make(&s->ctl, token[0]) || !invite_make(&s->ctl, token[1]))
 		return fail_with(CTL_FAILED, "bootstrap has not finished: repeat it, and it goes on");
@@ -118,7 +114,7 @@ static enum ctl_exit finish(struct setup *s)
 		printf("\nRun one of these lines as root on each further machine. Each is good once, for an\n"
 		       "hour, and opens the whole cluster: keep them secret. distcloud invite prints more.\n"
 		       "\ndistcloud join %s\n\ndistcloud join %s\n", token[0], token[1]);
-	return setup_end(s, CTL_OK, true, json_pack("{s:[s, s]}", "tokens", token[0], token[1]));
+	return setup_end(s, CTL_OK, true, &tokens);
 }
 
 static const char *check_options(const struct ctl *c)
@@ -157,6 +153,7 @@ const struct command command_bootstrap = {
 	.help = bootstrap_help,
 	.options = OPTIONS(MACHINE_OPTIONS, &setup_name),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.check = check_options,
 	.run = ctl_bootstrap,
 };

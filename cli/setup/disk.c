@@ -1,5 +1,6 @@
 #include "cli/setup/disk.h"
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "cli/rpc/machines.h"
@@ -253,7 +254,7 @@ static bool certify(struct disk_work *w)
 	const struct config *server = &w->disk.server;
 	char *dir = mem_printf("%s/" KEYRING_BELOW, server->directory), why[CONFIG_PATH_MAX + 128];
 	struct keyring *ring = mem_new(sizeof(*ring));
-	bool good = !w->certs->has.mode || w->certs->mode == TLS_OFF ||
+	bool good = !*FIELD_TEXT_OF(certs_reply, w->certs, mode) || w->certs->mode == TLS_OFF ||
 	            files_in_use(server->directory) ||
 	            (keyring_load(ring, dir, why, sizeof(why)) == 0 && keyring_has_valid_cert(ring));
 
@@ -269,13 +270,10 @@ static bool certify(struct disk_work *w)
 /* For a moment the leader may still show the session of the disk before it. */
 static bool is_heard(struct ctl *c, const struct config *server, const struct status_server *entry)
 {
-	json_t *stats = server_runs(entry) ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
-	const json_t *session = json_object_get(stats, "session");
-	const bool heard =
-		json_is_true(json_object_get(session, "valid")) && ctl_number(session, "id") == entry->session;
+	struct server_stats stats;
 
-	json_decref(stats);
-	return heard;
+	return server_runs(entry) && CALL_RELAYED(c, server->id, stats, NULL, &stats) && stats.session.valid &&
+	       stats.session.id == entry->session;
 }
 
 bool disk_start(struct disk_work *w)

@@ -222,12 +222,9 @@ static bool add_line(struct disk_work *w)
 /* The cluster remembers that an id was drained, also after it has forgotten the server. */
 bool disk_takes_replicas(struct disk_work *w)
 {
-	json_t *reply = ctl_cert_order(
-		&w->s->ctl, "drain",
-		json_pack("{s:I, s:b}", "server", (json_int_t)w->disk.server.id, "drain", false));
+	const struct drain_request in = {.server = w->disk.server.id, .drain = false};
 
-	json_decref(reply);
-	return reply != NULL;
+	return CALL_LEADER(&w->s->ctl, drain, &in, &(struct drain_reply){0});
 }
 
 bool disk_add(struct disk_work *w, bool rebuilds)
@@ -310,5 +307,6 @@ const struct command command_disk_add = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes, &setup_data_on, &option_less_safety),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.run = ctl_disk_add,
 };

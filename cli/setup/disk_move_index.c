@@ -192,5 +192,6 @@ const struct command command_disk_move_index = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_yes, &option_less_safety),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.run = run,
 };

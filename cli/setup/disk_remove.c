@@ -46,5 +46,6 @@ const struct command command_disk_remove = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes, &option_less_safety),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.run = run,
 };

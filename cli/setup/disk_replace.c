@@ -8,6 +8,7 @@
 
 #include "cli/rpc/call.h"
 #include "common/admin/verbs/cluster.h"
+#include "common/admin/verbs/projects.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -35,20 +36,14 @@ struct replacements {
 
 static bool is_only_site_of_project(struct disk_work *w, const char *site)
 {
-	json_t *list = NULL, *project;
-	bool only = false;
-	size_t i;
+	struct project_list_reply list;
+	bool only;
 
 	if (!*status_narrow_project(w->status, site))
 		return false;
-	only = ctl_ask_leader(&w->s->ctl, "project-list", NULL, &list) < 0;
-	json_array_foreach(json_object_get(list, "projects"), i, project) {
-		const json_t *sites = json_object_get(project, "sites");
-
-		only |= json_array_size(sites) == 1 &&
-		        strcmp(json_string_value(json_array_get(sites, 0)), site) == 0;
-	}
-	json_decref(list);
+	only = TRY_LEADER(&w->s->ctl, project_list, NULL, &list, NULL) < 0;
+	FOR_EACH_IN(project, &list.projects)
+		only |= project->sites.n == 1 && texts_have(&project->sites, site);
 	return only;
 }
 
@@ -257,11 +252,14 @@ static enum ctl_exit watch_rebuild(struct disk_work *w, const struct replacement
 	struct setup_progress progress = {0};
 	nsec_t alone_until = clock_boottime();
 	const struct status_problem *problem;
-	struct cluster_status *status;
 	bool foreign;
 
-	while ((status = ctl_get_status(&s->ctl)) &&
-	       (problem = data_problem(status, all, &foreign))) {
+	for (;;) {
+		CTL_ARENA_SCOPE;
+		const struct cluster_status *status = ctl_get_status(&s->ctl);
+
+		if (!status || !(problem = data_problem(status, all, &foreign)))
+			return status ? CTL_OK : CTL_FAILED;
 		alone_until = foreign ? alone_until : clock_boottime();
 		if (clock_boottime() > alone_until + s->ctl.timeout) {
 			fail("the new disk is in use, and the cluster rebuilds what it can, but: %s; "
@@ -271,7 +269,6 @@ static enum ctl_exit watch_rebuild(struct disk_work *w, const struct replacement
 		setup_say_progress(s, &progress, "rebuilding: %s", problem->text);
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	return status ? CTL_OK : CTL_FAILED;
 }
 
 static bool is_begun(const struct disk *d)
@@ -480,7 +477,7 @@ static enum ctl_exit in_place(struct disk_work *w, const struct replacements *al
 static bool costs_nothing(const struct disk_work *w, const struct status_server *old)
 {
 	const bool flushes_wait = w->status->sites == 2
-	                                  ? w->status->alone_policy != ALONE_POLICY_GO_ON
+	                                  ? w->status->policy.alone != ALONE_POLICY_GO_ON
 	                                  : w->status->sites == 1 && w->status->machines == 2;
 
 	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&
@@ -500,7 +497,7 @@ bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
 	good = retire_drain(s, &servers, made_up_for) && retire_wait(s, &servers) && setup_lock(s);
 	*hangs = good && !end_old(w);
-	good = good && retire_revoke(s, w->certs->decoded_from, old->server.id) &&
+	good = good && retire_revoke(s, w->certs, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
 	return good;
 }
@@ -677,5 +674,6 @@ const struct command command_disk_replace = {
 	.arguments_max = 2,
 	.options = OPTIONS(&option_yes, &option_accept_loss, &option_less_safety, &setup_data_on),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.run = ctl_disk_replace,
 };

@@ -1,13 +1,14 @@
 /* distcloud invite. The secret is drawn here, and the cluster gets only its hash. */
 #include "cli/setup/setup.h"
 
-#include "common/server/admin.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
 #define VALID_DEFAULT (3600 * NSEC_SEC)
+
+#define INVITATION_FIELDS(X) X(TEXT, token) X(SIGNED, valid_ms)
+SCHEMA(invitation, INVITATION_FIELDS);
 
 static const struct command_option option_valid = {.name = "valid", .has_value = true};
 static const struct command_option option_project = {.name = "project", .has_value = true};
@@ -29,29 +30,24 @@ static const char *check_options(const struct ctl *c)
 static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], bool *restoring)
 {
 	uint8_t hash[TOKEN_HASH_BYTES];
-	const json_t *addr;
+	struct invite_request in = {.valid_ms = valid / NSEC_MSEC, .hash = {hash, sizeof(hash)}};
 	struct token t = {0};
 	struct tls_cert ca;
-	json_t *args, *reply;
-	size_t i;
+	struct invite_reply reply;
 
 	if (getrandom(t.secret, sizeof(t.secret), 0) != (ssize_t)sizeof(t.secret))
 		return fail("the system gives no random numbers");
 	token_hash(t.secret, hash);
-	args = json_pack("{s:I}", "valid_ms", (json_int_t)(valid / NSEC_MSEC));
-	admin_put_hex(args, "hash", hash, sizeof(hash));
 	if (ctl_has(c, &option_project))
-		admin_put_text(args, "project", ctl_value(c, &option_project));
-	reply = ctl_cert_order(c, "invite", args);
-	if (!reply)
+		FIELD_SET(&in, project, ctl_value(c, &option_project));
+	if (!CALL_LEADER(c, invite, &in, &reply))
 		return false;
-	ca.len = admin_get_hex(reply, "ca", ca.der, sizeof(ca.der)).len;
+	(void)tls_cert_set(&ca, reply.ca);
 	tls_fingerprint(&ca, t.ca);
-	json_array_foreach(json_object_get(reply, "hints"), i, addr)
-		if (t.hints < TOKEN_HINTS_MAX && json_is_string(addr))
-			snprintf(t.hint[t.hints++], TOKEN_ADDR_BYTES, "%s", json_string_value(addr));
-	*restoring = json_is_true(json_object_get(reply, "restoring"));
-	json_decref(reply);
+	FOR_EACH_IN(addr, &reply.hints)
+		if (t.hints < TOKEN_HINTS_MAX)
+			snprintf(t.hint[t.hints++], TOKEN_ADDR_BYTES, "%s", addr);
+	*restoring = reply.restoring;
 	token_format(&t, out);
 	return true;
 }
@@ -69,9 +65,7 @@ static enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 	const char *project = ctl_value(c, &option_project), *valid_given = ctl_value(c, &option_valid);
 	char token[TOKEN_TEXT_BYTES], valid_text[CONFIG_AMOUNT_BYTES];
 	bool restoring = false;
-	enum ctl_exit code;
 	nsec_t valid;
-	json_t *o;
 
 	if (!validity(c, &valid) || !make_token(c, valid, token, &restoring))
 		return CTL_FAILED;
@@ -88,10 +82,7 @@ static enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 		printf("distcloud join %s\n", token);
 		return CTL_OK;
 	}
-	o = json_pack("{s:s, s:I}", "token", token, "valid_ms", (json_int_t)(valid / NSEC_MSEC));
-	code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+	return PRINT_JSON(invitation, (&(struct invitation){.token = token, .valid_ms = valid / NSEC_MSEC}));
 }
 
 static const char invite_help[] =
@@ -105,6 +96,7 @@ const struct command command_invite = {
 	.summary = "print the line that adds one more machine",
 	.help = invite_help,
 	.options = OPTIONS(&option_valid, &option_project),
+	.results = RESULT(invitation),
 	.check = check_options,
 	.run = ctl_invite,
 };

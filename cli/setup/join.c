@@ -3,6 +3,7 @@
  * certificates of a member instead, and no order is needed. */
 #include "cli/setup/setup.h"
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "cli/cert/cert.h"
@@ -81,50 +82,37 @@ static bool find_key(const struct setup *s, struct tls_key *out)
 
 /* --- what the cluster answers --- */
 
-static void take_site(const json_t *o, struct map_site *out)
+static void take_cluster(const struct join_welcome *w, const struct host *h, struct plan *p)
 {
-	const json_t *prefix;
-	size_t i;
-
-	*out = (struct map_site){.id = (uint16_t)ctl_number(o, "id")};
-	snprintf(out->name, sizeof(out->name), "%s", ctl_text(o, "name"));
-	json_array_foreach(json_object_get(o, "prefixes"), i, prefix)
-		if (out->prefixes < SITE_PREFIXES_MAX && json_is_string(prefix))
-			out->prefixes +=
-				prefix_parse(json_string_value(prefix), &out->prefix[out->prefixes]) == 0;
-}
-
-static void take_cluster(const json_t *answer, const struct host *h, struct plan *p)
-{
-	const json_t *sites = json_object_get(answer, "sites"), *hints = json_object_get(answer, "hints"), *o;
 	struct config *c = &p->config;
 
 	memset(p, 0, sizeof(*p));
-	p->number = (uint32_t)ctl_number(answer, "number");
-	p->name_taken = json_object_get(json_object_get(answer, "machines"), h->name) != NULL;
-	c->cluster = ctl_number(answer, "cluster");
-	c->project = (project_t)ctl_number(answer, "project");
-	snprintf(c->project_name, sizeof(c->project_name), "%s", ctl_text(answer, "project_name"));
-	snprintf(c->name, sizeof(c->name), "%s", ctl_text(answer, "name"));
-	for (; c->sites < SITES_MAX && (o = json_array_get(sites, c->sites)); c->sites++)
-		take_site(o, &c->site[c->sites]);
-	for (; c->hints < CONFIG_HINTS_MAX && (o = json_array_get(hints, c->hints)); c->hints++) {
-		c->hint[c->hints] = (struct config_hint){.id = (server_id_t)ctl_number(o, "id"),
-		                                         .site = (uint16_t)ctl_number(o, "site"),
-		                                         .vote = json_is_true(json_object_get(o, "vote"))};
-		snprintf(c->hint[c->hints].addr, ADDR_TEXT_MAX, "%s", ctl_text(o, "addr"));
-		p->silent[c->hints] = json_is_false(json_object_get(o, "heard")) ? c->hint[c->hints].id : 0;
+	p->number = w->number;
+	p->name_taken = MAP_FIND(&w->machines, h->name) != NULL;
+	c->cluster = w->cluster;
+	c->project = (project_t)w->project;
+	snprintf(c->project_name, sizeof(c->project_name), "%s", w->project_name);
+	snprintf(c->name, sizeof(c->name), "%s", w->name);
+	for (; c->sites < SITES_MAX && c->sites < w->sites.n; c->sites++)
+		(void)site_spec_parse(w->sites.at[c->sites], &c->site[c->sites]);
+	for (; c->hints < CONFIG_HINTS_MAX && c->hints < w->hints.n; c->hints++) {
+		const struct join_hint *o = w->hints.at[c->hints];
+
+		c->hint[c->hints] =
+			(struct config_hint){.id = o->id, .site = (uint16_t)o->site, .vote = o->vote};
+		snprintf(c->hint[c->hints].addr, ADDR_TEXT_MAX, "%s", o->addr);
+		p->silent[c->hints] = o->heard ? 0 : o->id;
 	}
 }
 
-static bool take_cert(struct setup *s, const json_t *answer, const struct tls_key *key)
+static bool take_cert(struct setup *s, const struct join_answer *answer, const struct tls_key *key)
 {
 	struct ctl_keys *k = s->ctl.keys;
 	char why[CONFIG_PATH_MAX + 128];
 
 	memset(&k->ring, 0, sizeof(k->ring));
-	if (!ctl_take_cert(answer, key, &k->ring) ||
-	    (ctl_member_of(&s->ctl) && !ctl_take_cert(json_object_get(answer, "access"), key, &s->member)))
+	if (!ctl_take_cert(&answer->admin_cert, key, &k->ring) ||
+	    (ctl_member_of(&s->ctl) && !ctl_take_cert(&answer->welcome.access, key, &s->member)))
 		return fail("the cluster has sent a certificate that is not this machine's");
 	if (keyring_save(&k->ring, KEYRING_ALL, k->dir, why, sizeof(why)) < 0)
 		return fail("%s", why);
@@ -144,20 +132,18 @@ struct joining {
 
 static bool make_plan(struct setup *s, struct joining *j)
 {
-	bool refused = false, good;
-	json_t *answer = stranger_ask(j->token, &j->key, s->options->address, s->ctl.timeout, &refused);
+	struct join_answer answer;
+	const bool welcome = stranger_ask(j->token, &j->key, s->options->address, s->ctl.timeout, &answer);
 	char why[PLAN_WHY_BYTES];
 
-	if (refused && j->key_is_new)
+	if (answer.has.error && j->key_is_new)
 		files_remove(s->mark, NULL);
-	if (!answer)
+	if (!welcome)
 		return false;
 	j->key_is_new = false;
-	take_cluster(answer, &j->host, &j->plan);
-	good = (plan_machine(&j->plan, s->options, &j->host, why) || fail("%s", why)) &&
-	       install_draft(s, &j->plan) && take_cert(s, answer, &j->key);
-	json_decref(answer);
-	return good;
+	take_cluster(&answer.welcome, &j->host, &j->plan);
+	return (plan_machine(&j->plan, s->options, &j->host, why) || fail("%s", why)) &&
+	       install_draft(s, &j->plan) && take_cert(s, &answer, &j->key);
 }
 
 /* Its lines go where setup_say() writes. */
@@ -176,14 +162,14 @@ static bool network_is_good(struct setup *s)
 /* 0; -EREMOTEIO: refused, and that is told if `last`; another error: it is told. */
 static int add_site(struct setup *s, const struct plan *p, bool last)
 {
-	json_t *args = ctl_site_described(&p->config, config_site_name(&p->config, p->config.own_site));
-	json_t *reply = NULL;
-	const int rc = p->new_site ? ctl_ask_leader(&s->ctl, "site-add", args, &reply) : 0;
+	const struct site_spec *site =
+		ctl_site_described(&p->config, config_site_name(&p->config, p->config.own_site));
+	struct admin_refusal refusal;
+	const int rc =
+		p->new_site ? TRY_LEADER(&s->ctl, site_add, site, &(struct change_reply){0}, &refusal) : 0;
 
 	if (rc == -EREMOTEIO && last)
-		fail("the site cannot be added: %s", ctl_text(reply, "error"));
-	json_decref(reply);
-	json_decref(args);
+		fail("the site cannot be added: %s", refusal.error);
 	return rc;
 }
 
@@ -223,19 +209,19 @@ static bool enter(struct setup *s, struct joining *j)
 
 static void say_what_follows(const struct setup *s, const struct cluster_status *status)
 {
-	json_t *sites = json_object();
+	struct text_list sites = {0};
 
 	FOR_EACH_IN(server, &status->servers)
-		if (server_has_data(server))
-			json_object_set_new(sites, server->site, json_true());
-	if (json_object_size(sites) == 2)
+		if (server_has_data(server) && !texts_have(&sites, server->site))
+			LIST_APPEND(ctl_arena(), &sites, server->site);
+	if (sites.n == 2)
 		setup_say(s, "%s", ctl_two_sites_note);
-	json_decref(sites);
 }
 
 /* A voter that is up and has not said that it has the CA's key, while another one has it; 0: none. */
 static uint64_t voter_without_key(struct setup *s)
 {
+	CTL_ARENA_SCOPE;
 	struct cert_view *view = ctl_cert_view(&s->ctl);
 	uint64_t id = 0;
 	bool some = false;
@@ -243,12 +229,11 @@ static uint64_t voter_without_key(struct setup *s)
 	if (!view)
 		return 0;
 	FOR_EACH_IN(cert, &view->certs) {
-		if (cert->ca_key)
+		if (cert->tls.ca_key)
 			some = true;
-		else if ((cert->answers || state_is_in_service(cert->server)) && cert->vote)
+		else if ((cert->has.tls || state_is_in_service(cert->server_state)) && cert->vote)
 			id = cert->id;
 	}
-	cert_view_free(view);
 	return some ? id : 0;
 }
 
@@ -319,10 +304,9 @@ static bool is_not_shut_out(struct setup *s)
 
 	for (unsigned i = 0; i < s->ctl.config->hints && rc < 0; i++) {
 		const struct config_hint *h = &s->ctl.config->hint[i];
-		json_t *reply = NULL;
+		struct server_stats stats;
 
-		rc = ask(s->ctl.ask, h->id, h->addr, h->id, "stats", NULL, NSEC_SEC, &reply);
-		json_decref(reply);
+		rc = CALL_AT(s->ctl.ask, h->id, h->addr, h->id, NSEC_SEC, stats, NULL, &stats, NULL);
 		if (rc == -EPERM && ask_reason(s->ctl.ask) == HELLO_NO_REVOKED)
 			return fail("this machine is configured for that cluster, which has revoked its "
 			            "certificate, and the token is not used. If the machine was removed, "
@@ -410,6 +394,7 @@ const struct command command_join = {
 	.arguments_max = ARGUMENTS_ANY,
 	.options = OPTIONS(MACHINE_OPTIONS, &setup_no_data, &setup_witness),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.check = check_options,
 	.run = ctl_join,
 };

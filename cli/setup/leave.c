@@ -3,6 +3,7 @@
 #include "cli/setup/setup.h"
 
 #include "cli/base/files.h"
+#include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/config/front_keys.h"
@@ -77,12 +78,11 @@ static bool mount_is_unused(const struct config *server)
 static bool has_no_clients(struct setup *s, const struct config *server, const char *name,
                            const struct front_key *front)
 {
-	json_t *stats = NULL;
-	const int rc =
-		ask(s->ctl.ask, server->id, server->listen, server->id, "stats", NULL, s->ctl.timeout, &stats);
-	const uint64_t n = ctl_number(json_object_get(stats, front->key), "connections");
+	struct server_stats stats;
+	const int rc = CALL_AT(s->ctl.ask, server->id, server->listen, server->id, s->ctl.timeout, stats, NULL,
+	                       &stats, NULL);
+	const uint64_t n = stats_connections(&stats, front->key);
 
-	json_decref(stats);
 	if (rc < 0)
 		return fail("access server %" PRIu32 " does not say whether it has %s clients: move "
 		            "them away, and stop distcloud@%s", server->id, front->protocol, name);
@@ -139,14 +139,14 @@ static bool votes_can_go(const struct setup *s, const struct cluster_status *sta
 
 static bool order_drain(struct setup *s, server_id_t id, bool drain)
 {
-	json_t *reply = ctl_cert_order(&s->ctl, "drain",
-	                               json_pack("{s:I, s:b, s:b}", "server", (json_int_t)id, "drain", drain,
-	                                         "confirm", ctl_has(&s->ctl, &option_less_safety)));
+	const struct drain_request in = {
+		.server = id, .drain = drain, .confirm = ctl_has(&s->ctl, &option_less_safety)};
+	struct drain_reply reply;
+	const bool good = CALL_LEADER(&s->ctl, drain, &in, &reply);
 
-	if (*ctl_text(reply, "costs"))
-		setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
-	json_decref(reply);
-	return reply != NULL;
+	if (*reply.costs)
+		setup_say(s, "accepted: %s", reply.costs);
+	return good;
 }
 
 static bool takes_data(const struct status_server *entry)
@@ -182,9 +182,13 @@ static bool is_drained(const struct setup *s, const struct cluster_status *statu
 static bool wait_for_drains(struct setup *s)
 {
 	nsec_t say_at = 0;
-	struct cluster_status *status;
 
-	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
+	for (;;) {
+		CTL_ARENA_SCOPE;
+		const struct cluster_status *status = ctl_get_status(&s->ctl);
+
+		if (!status || is_drained(s, status))
+			return status != NULL;
 		if (clock_boottime() >= say_at && status->moves.counted) {
 			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
 			          status->moves.files_left,
@@ -194,7 +198,6 @@ static bool wait_for_drains(struct setup *s)
 		}
 		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
 	}
-	return status != NULL;
 }
 
 /* --- servers --- */
@@ -222,17 +225,16 @@ static bool stop(struct setup *s, enum server_kind kind)
 static bool forget(struct setup *s, server_id_t id)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout + FORGOTTEN_WITHIN;
-	json_t *args = json_pack("{s:I}", "server", (json_int_t)id), *reply = NULL;
+	const struct forget_request in = {.server = id};
+	struct admin_refusal refusal;
+	struct forget_reply reply;
 	int rc;
 
-	while ((rc = ctl_ask_leader(&s->ctl, "forget", args, &reply)) == -EREMOTEIO && clock_boottime() < end) {
-		json_decref(reply);
+	while ((rc = TRY_LEADER(&s->ctl, forget, &in, &reply, &refusal)) == -EREMOTEIO &&
+	       clock_boottime() < end)
 		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
-	}
 	if (rc == -EREMOTEIO)
-		fail("server %" PRIu32 ": %s", id, ctl_text(reply, "error"));
-	json_decref(reply);
-	json_decref(args);
+		fail("server %" PRIu32 ": %s", id, refusal.error);
 	return rc == 0;
 }
 
@@ -324,8 +326,8 @@ static bool is_alone(const struct setup *s, const struct cluster_status *status)
  * have the data of a catalog that was lost. */
 static bool nothing_is_lost(struct setup *s)
 {
-	json_t *certs = ctl_cert_order(&s->ctl, "certs", NULL);
-	struct cluster_status *status = certs ? ctl_get_status(&s->ctl) : NULL;
+	const bool applied = CALL_LEADER(&s->ctl, certs, NULL, &(struct certs_reply){0});
+	struct cluster_status *status = applied ? ctl_get_status(&s->ctl) : NULL;
 	bool good = status && (is_alone(s, status) || fail("another machine has just joined"));
 
 	if (good && status->inodes != 1)
@@ -337,7 +339,6 @@ static bool nothing_is_lost(struct setup *s)
 		    !state_is_in_service(status_lookup(status, here->id)->state))
 			good = fail("the cluster would end with this machine, and core server %" PRIu32
 			            " is not up, so it may have data: start it first", here->id);
-	json_decref(certs);
 	return good;
 }
 
@@ -374,41 +375,34 @@ static void warn_of_keys(const struct setup *s)
 static void revoke_own(struct setup *s)
 {
 	const struct keyring *ring = &s->ctl.keys->ring;
-	json_t *args = json_pack("{s:I}", "id", (json_int_t)ring->name.id), *reply;
+	const struct cert_id own = {.id = ring->name.id};
 	bool done = false;
 
 	for (unsigned i = 0; i < 2 * s->config.hints && !done; i++) {
 		const struct config_hint *h = &s->config.hint[i % s->config.hints];
-		const int rc =
-			ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
+		const int rc = CALL_AT(s->ctl.ask, h->id, h->addr, SERVER_LEADER, NSEC_SEC, cert_revoke, &own,
+		                       &(struct change_reply){0}, NULL);
 
-		json_decref(reply);
 		done = rc == 0 || !keyring_has_valid_cert(ring) || ask_reason(s->ctl.ask) == HELLO_NO_REVOKED;
 	}
-	json_decref(args);
 	if (!done)
 		warn_of_keys(s);
 }
 
 static void revoke_keys(struct setup *s, bool heard)
 {
-	json_t *certs = NULL;
+	const bool member = ctl_member_of(&s->ctl); /* it may not list certificates */
+	struct certs_reply certs;
 
 	if (!keyring_has_valid_cert(&s->ctl.keys->ring) || (heard && files_exist(s->dir, SETUP_SPARE_KEYS)))
 		return;
-	if (heard)
-		certs = ctl_member_of(&s->ctl)
-		                ? json_pack("{s:[{s:I}]}", "certs", "id", (json_int_t)s->config.here[0].id)
-		                : ctl_cert_order(&s->ctl, "certs", NULL);
-	if (!certs) {
+	if (!heard || (!member && !CALL_LEADER(&s->ctl, certs, NULL, &certs))) {
 		warn_of_keys(s);
 		return;
 	}
 	FOR_EACH_HERE(s, here)
-		if (ctl_entry(json_object_get(certs, "certs"), here->id))
-			json_decref(ctl_cert_order(&s->ctl, "cert-revoke",
-			                           json_pack("{s:I}", "id", (json_int_t)here->id)));
-	json_decref(certs);
+		if (member ? here == s->config.here : certs_find(&certs, here->id) != NULL)
+			(void)cert_revoke(&s->ctl, here->id);
 	revoke_own(s);
 }
 
@@ -501,5 +495,6 @@ const struct command command_leave = {
 	.help = leave_help,
 	.options = OPTIONS(&option_less_safety),
 	.flags = COMMAND_LOCAL,
+	.results = RESULT(setup_result),
 	.run = ctl_leave,
 };

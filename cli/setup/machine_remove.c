@@ -2,11 +2,15 @@
  * since a disk may have to be added while it waits. What names the machine goes last, so it can be repeated. */
 #include "cli/setup/setup.h"
 
+#include "common/admin/verbs/stats.h"
 #include "common/base/mem.h"
 #include "common/wire/level.h"
 #include "cli/rpc/machines.h"
 
 #include <stdio.h>
+
+#define REMOVAL_RESULT_FIELDS(X) X(FLAG, changed) X(TEXT, machine) X(NUMBERS, removed, DOC("its servers"))
+SCHEMA(removal_result, REMOVAL_RESULT_FIELDS);
 
 struct removal {
 	struct setup s;
@@ -16,21 +20,11 @@ struct removal {
 	struct machine_list machines;
 	const struct machine *machine;
 	const struct server_list *servers;
-	json_t *admins;     /* certificates of its command */
+	struct cert_record_list admins; /* certificates of its command */
 	bool admins_unsure; /* they may be those of another machine with that host name */
 };
 
 static const char switch_off[] = "switch it off, and repeat this command";
-
-static server_id_t id_of(const json_t *o)
-{
-	return (server_id_t)ctl_number(o, "id");
-}
-
-static const json_t *cert_list(const struct removal *r)
-{
-	return json_object_get(r->certs->decoded_from, "certs");
-}
 
 static bool is_here(const struct removal *r, server_id_t id)
 {
@@ -78,17 +72,15 @@ static bool find_machine(struct removal *r)
 static void find_admins(struct removal *r)
 {
 	const char *name = r->machine->host_name;
-	json_t *cert;
-	size_t i;
 
-	json_array_foreach(cert_list(r), i, cert) {
-		if (!name[0] || !ctl_is(cert, "machine", name) ||
-		    cert_from_json(ctl_arena(), cert).state == CERT_STATE_REVOKED || is_here(r, id_of(cert)) ||
-		    servers_find(r->servers, id_of(cert)))
+	FOR_EACH_IN(cert, &r->certs->certs) {
+		if (!name[0] || strcmp(cert->machine, name) != 0 ||
+		    cert->state == CERT_STATE_REVOKED || is_here(r, cert->id) ||
+		    servers_find(r->servers, cert->id))
 			continue;
-		if (ctl_number(cert, "kind") == SERVER_ADMIN)
-			json_array_append(r->admins, cert);
-		else if (machine_with(&r->machines, r->certs, id_of(cert)) != r->machine)
+		if (cert->kind == SERVER_ADMIN)
+			LIST_APPEND(ctl_arena(), &r->admins, cert);
+		else if (machine_with(&r->machines, r->certs, cert->id) != r->machine)
 			r->admins_unsure = true;
 	}
 }
@@ -96,15 +88,15 @@ static void find_admins(struct removal *r)
 /* --- what is against it --- */
 
 /* The status does not tell whether a drained server runs. */
-static void note_answer(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx)
+static void note_answer(struct ctl *c, const struct status_server *server, struct server_stats *answer,
+                        void *ctx)
 {
 	const bool drained = server->state == SERVER_DRAINED;
-	json_t *relayed = drained && !answer ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
+	struct server_stats relayed;
 	const struct status_server **answers = ctx;
 
-	if (answer || relayed || (!drained && server_runs(server)))
+	if (answer || (drained ? CALL_RELAYED(c, server->id, stats, NULL, &relayed) : server_runs(server)))
 		*answers = server;
-	json_decref(relayed);
 }
 
 /* Also a server that the leader does not hear may answer this command. */
@@ -119,7 +111,7 @@ static bool is_silent(struct removal *r, const char *remedy)
 	FOR_EACH_IN(server, &status->servers)
 		if (servers_find(r->servers, server->id))
 			LIST_APPEND(ctl_arena(), &now, server);
-	ctl_ask_all(&r->s.ctl, &now, 0, "stats", NULL, note_answer, &answers);
+	CALL_ALL(&r->s.ctl, &now, 0, stats, NULL, note_answer, &answers);
 	if (answers)
 		fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
 		     machine_label(r->machine), server_kind_text(answers), answers->id, remedy);
@@ -156,13 +148,11 @@ static bool can_leave(const struct removal *r)
 {
 	const char *name = r->machine->host_name;
 	bool revoked = false;
-	const json_t *cert;
-	size_t i;
 
-	json_array_foreach(cert_list(r), i, cert) {
-		if (!ctl_is(cert, "machine", name) || ctl_number(cert, "kind") != SERVER_ADMIN)
+	FOR_EACH_IN(cert, &r->certs->certs) {
+		if (strcmp(cert->machine, name) != 0 || cert->kind != SERVER_ADMIN)
 			continue;
-		if (cert_from_json(ctl_arena(), cert).state != CERT_STATE_REVOKED)
+		if (cert->state != CERT_STATE_REVOKED)
 			return true;
 		revoked = true;
 	}
@@ -206,29 +196,29 @@ static void say_plan(const struct removal *r)
 		                                     : "it is removed");
 	if (has_kind(r, SERVER_HINT))
 		votes_say_plan(s, &r->status->votes, goes);
-	if (json_array_size(cert_list(r)) > 0)
+	if (r->certs->certs.n > 0)
 		setup_say(s, "  the certificates of these servers are revoked");
-	for (size_t i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
+	for (size_t i = 0; !r->admins_unsure && i < r->admins.n; i++)
 		setup_say(s, "  so is certificate %" PRIu32 ", the administrator's of %s",
-		          id_of(json_array_get(r->admins, i)), r->machine->host_name);
+		          r->admins.at[i]->id, r->machine->host_name);
 }
 
 static void say_unsure(const struct removal *r)
 {
-	for (size_t i = 0; r->admins_unsure && i < json_array_size(r->admins); i++)
+	for (size_t i = 0; r->admins_unsure && i < r->admins.n; i++)
 		setup_say(&r->s,
 		          "note: several machines have the host name %s. If administrator %" PRIu32
 		          " was the one of the removed machine, run distcloud cert revoke %" PRIu32,
-		          r->machine->host_name, id_of(json_array_get(r->admins, i)),
-		          id_of(json_array_get(r->admins, i)));
+		          r->machine->host_name, r->admins.at[i]->id,
+		          r->admins.at[i]->id);
 }
 
 /* --- the steps --- */
 
 static bool revoke_admins(struct removal *r)
 {
-	for (size_t i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
-		if (!retire_revoke(&r->s, r->certs->decoded_from, id_of(json_array_get(r->admins, i))))
+	for (size_t i = 0; !r->admins_unsure && i < r->admins.n; i++)
+		if (!retire_revoke(&r->s, r->certs, r->admins.at[i]->id))
 			return false;
 	return true;
 }
@@ -238,7 +228,7 @@ static bool drop(struct removal *r, enum server_kind kind)
 	FOR_EACH_IN(server, r->servers) {
 		if (server->kind != kind)
 			continue;
-		if (!retire_revoke(&r->s, r->certs->decoded_from, server->id) ||
+		if (!retire_revoke(&r->s, r->certs, server->id) ||
 		    !retire_forget(&r->s, server->id))
 			return false;
 		setup_say(&r->s, "%s server %" PRIu32 " is removed", server_kind_name(kind), server->id);
@@ -266,15 +256,11 @@ static enum ctl_exit carry_out(struct removal *r)
 
 static enum ctl_exit print_json(const struct removal *r)
 {
-	json_t *ids = json_array(), *o;
-	enum ctl_exit code;
+	struct removal_result result = {.changed = true, .machine = machine_label(r->machine)};
 
 	FOR_EACH_IN(server, r->servers)
-		json_array_append_new(ids, json_integer(server->id));
-	o = json_pack("{s:b, s:s, s:o}", "changed", true, "machine", machine_label(r->machine), "removed", ids);
-	code = ctl_print_json(o);
-	json_decref(o);
-	return code;
+		numbers_append(ctl_arena(), &result.removed, server->id);
+	return PRINT_JSON(removal_result, &result);
 }
 
 static enum ctl_exit remove_machine(struct removal *r)
@@ -305,9 +291,7 @@ static enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 
 	r->s.ctl = *c;
 	r->given = name;
-	r->admins = json_array();
 	code = remove_machine(r);
-	json_decref(r->admins);
 	mem_free(r);
 	return code;
 }
@@ -330,5 +314,6 @@ const struct command command_machine_remove = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes, &option_less_safety),
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(removal_result),
 	.run = ctl_machine_remove,
 };

@@ -2,38 +2,29 @@
 #include "cli/setup/setup.h"
 
 #include "common/base/clock.h"
-#include "common/base/mem.h"
 
 #define FORGOTTEN_WITHIN (50 * NSEC_SEC) /* its session has to expire first */
 
-static json_t *order_drain(struct setup *s, const struct status_server *server, bool drain, bool confirm)
-{
-	return ctl_cert_order(&s->ctl, "drain",
-	                      json_pack("{s:I, s:b, s:b}", "server", (json_int_t)server->id, "drain", drain,
-	                                "confirm", confirm));
-}
-
 bool retire_drain(struct setup *s, const struct server_list *servers, bool made_up_for)
 {
-	struct server_list begun = {0};
+	const bool confirm = made_up_for || ctl_has(&s->ctl, &option_less_safety);
+	struct drain_request_list undo = {0};
+	struct drain_reply reply;
 	bool good = true;
 
 	FOR_EACH_IN(server, servers) {
-		json_t *reply;
+		const struct drain_request in = {.server = server->id, .drain = true, .confirm = confirm};
 
 		if (!good || server->kind != SERVER_CORE)
 			continue;
-		reply = order_drain(s, server, true,
-		                    made_up_for || ctl_has(&s->ctl, &option_less_safety));
-		good = reply != NULL;
-		if (!made_up_for && *ctl_text(reply, "costs"))
-			setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
-		if (json_is_true(json_object_get(reply, "changed")) && !json_object_get(reply, "given_up"))
-			LIST_APPEND(ctl_arena(), &begun, server);
-		json_decref(reply);
+		good = CALL_LEADER(&s->ctl, drain, &in, &reply);
+		if (!made_up_for && *reply.costs)
+			setup_say(s, "accepted: %s", reply.costs);
+		if (reply.changed && !reply.given_up)
+			LIST_NEW(ctl_arena(), &undo, .server = server->id, .drain = false);
 	}
-	for (size_t k = 0; !good && k < begun.n; k++)
-		json_decref(order_drain(s, begun.at[k], false, false));
+	for (size_t k = 0; !good && k < undo.n; k++)
+		(void)CALL_LEADER(&s->ctl, drain, undo.at[k], &reply);
 	return good;
 }
 
@@ -61,12 +52,15 @@ const struct status_problem *setup_stall(const struct cluster_status *status)
 bool retire_wait(struct setup *s, const struct server_list *servers)
 {
 	struct setup_progress progress = {0};
-	struct cluster_status *status;
 
-	while ((status = ctl_get_status(&s->ctl)) && first_with_data(status, servers)) {
-		const struct status_problem *stall = setup_stall(status);
-		const uint64_t left = status->moves.files_left;
+	for (;;) {
+		CTL_ARENA_SCOPE;
+		const struct cluster_status *status = ctl_get_status(&s->ctl);
+		const struct status_problem *stall = status ? setup_stall(status) : NULL;
+		const uint64_t left = status ? status->moves.files_left : 0;
 
+		if (!status || !first_with_data(status, servers))
+			return status != NULL;
 		if (stall)
 			setup_say_progress(s, &progress, "%s; see distcloud status", stall->text);
 		else if (!status->moves.counted)
@@ -77,41 +71,35 @@ bool retire_wait(struct setup *s, const struct server_list *servers)
 			                   status->moves.files_stuck ? ", and some cannot" : "");
 		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	}
-	return status != NULL;
 }
 
-bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id)
+bool retire_revoke(struct setup *s, const struct certs_reply *certs, server_id_t id)
 {
-	const json_t *cert = ctl_entry(json_object_get(certs, "certs"), id);
-	json_t *reply;
+	const struct cert_record *cert = certs_find(certs, id);
 
-	if (!cert || cert_from_json(ctl_arena(), cert).state == CERT_STATE_REVOKED)
+	if (!cert || cert->state == CERT_STATE_REVOKED)
 		return true;
-	reply = ctl_cert_order(&s->ctl, "cert-revoke", json_pack("{s:I}", "id", (json_int_t)id));
-	json_decref(reply);
-	if (reply)
-		setup_say(s, "certificate %" PRIu32 " is revoked", id);
-	return reply != NULL;
+	if (!cert_revoke(&s->ctl, id))
+		return false;
+	setup_say(s, "certificate %" PRIu32 " is revoked", id);
+	return true;
 }
 
 bool retire_forget(struct setup *s, server_id_t id)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout + FORGOTTEN_WITHIN;
-	json_t *args = json_pack("{s:I}", "server", (json_int_t)id), *reply = NULL;
+	struct admin_refusal refusal;
+	struct forget_reply reply;
 	bool done = false;
 	int rc;
 
 	do {
-		json_decref(reply);
-		reply = NULL;
-		rc = ctl_ask_leader(&s->ctl, "forget", args, &reply);
-		done = rc == 0 && !json_is_true(json_object_get(reply, "missed"));
+		rc = TRY_LEADER(&s->ctl, forget, &(struct forget_request){.server = id}, &reply, &refusal);
+		done = rc == 0 && !reply.missed;
 		if (!done)
 			ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	} while (!done && (rc == 0 || rc == -EREMOTEIO) && clock_boottime() < end);
-	if (!done && reply)
-		fail("server %" PRIu32 " cannot be forgotten: %s", id, ctl_text(reply, "error"));
-	json_decref(reply);
-	json_decref(args);
+	if (!done && (rc == 0 || rc == -EREMOTEIO))
+		fail("server %" PRIu32 " cannot be forgotten: %s", id, refusal.error);
 	return done;
 }

@@ -188,18 +188,14 @@ bool setup_erase(struct setup *s)
 	return true;
 }
 
-enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, json_t *more)
+enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, const struct text_list *tokens)
 {
-	json_t *o = more ? more : json_object(), *servers = json_object();
+	struct setup_result result = {.changed = changed, .tokens = tokens ? *tokens : (struct text_list){0}};
 
 	for (unsigned i = 0; i < s->config.servers; i++)
-		json_object_set_new(servers, s->config.here[i].name, json_integer(s->config.here[i].id));
-	json_object_set_new(o, "servers", servers);
-	json_object_set_new(o, "changed", json_boolean(changed));
-	if (s->ctl.json && ctl_print_json(o) != CTL_OK)
-		code = CTL_FAILED;
-	json_decref(o);
-	return code;
+		LIST_NEW(ctl_arena(), &result.servers, .name = s->config.here[i].name,
+		         .value = s->config.here[i].id);
+	return s->ctl.json && PRINT_JSON(setup_result, &result) != CTL_OK ? CTL_FAILED : code;
 }
 
 void setup_say_file_system(const struct setup *s, const struct config *server)

@@ -10,6 +10,7 @@
  * What returns false has said why. */
 #pragma once
 
+#include "common/admin/verbs/join.h"
 #include "common/tls/token.h"
 #include "cli/cert/cert.h"
 #include "cli/setup/plan.h"
@@ -60,8 +61,15 @@ bool setup_load(struct setup *s, const char *path); /* with the command's keys, 
 /* The configuration of s->config.here[i], until the next call; NULL: it is wrong. */
 const struct config *setup_server(const struct setup *s, unsigned i);
 bool setup_erase(struct setup *s); /* the servers' directories and sandboxes, and the command's keys */
-/* Prints the JSON, if that is wanted, and returns `code`. Takes over `more`, which may be NULL. */
-enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, json_t *more);
+
+#define SETUP_RESULT_FIELDS(X) \
+	CHANGE_REPLY_FIELDS(X) \
+	X(MAP(named_number), servers, DOC("the ids of this machine's servers, by their names")) \
+	X(TEXTS, tokens, OPTIONAL, DOC("of bootstrap"))
+SCHEMA(setup_result, SETUP_RESULT_FIELDS);
+/* Prints the JSON, if that is wanted, and returns `code`. `tokens` may be NULL. */
+enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed,
+                        const struct text_list *tokens);
 
 /* --- install.c --- */
 bool install_never_ran(const struct setup *s); /* the servers of the draft, which is loaded */
@@ -114,7 +122,7 @@ bool retire_drain(struct setup *s, const struct server_list *servers, bool made_
 bool retire_wait(struct setup *s, const struct server_list *servers);
 /* The problem of a repair or move that hangs, or NULL. */
 const struct status_problem *setup_stall(const struct cluster_status *status);
-bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id); /* `certs`: of ctl_get_certs() */
+bool retire_revoke(struct setup *s, const struct certs_reply *certs, server_id_t id);
 bool retire_forget(struct setup *s, server_id_t id);
 
 /* --- remains.c --- */
@@ -130,6 +138,6 @@ bool invite_make(struct ctl *c, char out[TOKEN_TEXT_BYTES]); /* good for an hour
 enum ctl_exit join_read_token(char *const *words, struct token *out);
 
 /* --- stranger_uv.c --- */
-/* Shows the token to the cluster until that lets the key in: its answer (authority_join()), or NULL. */
-json_t *stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,
-                     bool *refused);
+/* Shows the token to the cluster until that lets the key in. After a refusal, `out` has an error. */
+bool stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,
+                  struct join_answer *out);

@@ -2,6 +2,7 @@
  * journal and index on an SSD. Nothing here changes anything. */
 #include "cli/setup/setup.h"
 
+#include "common/admin/verbs/projects.h"
 #include "common/base/mem.h"
 #include "common/wire/level.h"
 #include "cli/host/hardware.h"
@@ -66,17 +67,6 @@ bool slow_disk_is_empty(const char *data)
 
 /* --- two replicas behind one SSD --- */
 
-static bool has_name(const json_t *names, const char *name)
-{
-	const json_t *one;
-	size_t i;
-
-	json_array_foreach(names, i, one)
-		if (strcmp(json_string_value(one), name) == 0)
-			return true;
-	return false;
-}
-
 static bool is_here(const struct setup *s, server_id_t id)
 {
 	for (unsigned i = 0; i < s->config.servers; i++)
@@ -85,15 +75,15 @@ static bool is_here(const struct setup *s, server_id_t id)
 	return false;
 }
 
-/* Placement uses as many machines as a file's sites have. `sites`: their names; none: all. */
+/* Placement uses as many machines as a file's sites have. `sites`: their names; NULL: all. */
 static bool has_two_other_machines(const struct setup *s, const struct cluster_status *status,
-                                   const json_t *sites)
+                                   const struct text_list *sites)
 {
 	const struct status_server *first = NULL;
 
 	FOR_EACH_IN(server, &status->servers) {
 		if (!server_has_data(server) || server->state == SERVER_DRAINING || is_here(s, server->id) ||
-		    (json_array_size(sites) > 0 && !has_name(sites, server->site)))
+		    (sites && !texts_have(sites, server->site)))
 			continue;
 		if (first &&
 		    (strcmp(first->site, server->site) != 0 || strcmp(first->machine, server->machine) != 0))
@@ -105,18 +95,15 @@ static bool has_two_other_machines(const struct setup *s, const struct cluster_s
 
 bool slow_disk_replicas_lie_apart(struct setup *s, const struct cluster_status *status, const char *site)
 {
-	json_t *list = NULL, *project;
-	bool apart = has_two_other_machines(s, status, NULL) &&
-	             ctl_ask_leader(&s->ctl, "project-list", NULL, &list) == 0;
-	size_t i;
+	struct project_list_reply list;
 
-	json_array_foreach(json_object_get(list, "projects"), i, project) {
-		const json_t *sites = json_object_get(project, "sites");
-
-		apart &= !has_name(sites, site) || has_two_other_machines(s, status, sites);
-	}
-	json_decref(list);
-	return apart;
+	if (!has_two_other_machines(s, status, NULL) ||
+	    TRY_LEADER(&s->ctl, project_list, NULL, &list, NULL) < 0)
+		return false;
+	FOR_EACH_IN(project, &list.projects)
+		if (texts_have(&project->sites, site) && !has_two_other_machines(s, status, &project->sites))
+			return false;
+	return true;
 }
 
 /* With `changed` first. The disk with a stopped server's data may hang, so the cluster tells its size.

@@ -12,8 +12,8 @@
 
 struct question {
 	uv_timer_t timer;
-	bool over;
-	json_t *answer;
+	bool over, answered;
+	struct join_answer answer;
 	char refused[256];
 };
 
@@ -21,8 +21,10 @@ static void on_recv(void *ctx, const struct msg *m)
 {
 	struct question *q = ctx;
 
-	if (!q->answer)
-		q->answer = json_loadb((const char *)m->join_reply.bytes.p, m->join_reply.bytes.len, 0, NULL);
+	if (!q->answered)
+		FROM_JSON_TEXT(join_answer, ctl_arena(), m->join_reply.bytes.p, m->join_reply.bytes.len,
+		               &q->answer);
+	q->answered = q->answer.decoded_from != NULL;
 	q->over = true;
 }
 
@@ -77,10 +79,10 @@ struct round {
 /* Returns whom to ask next. */
 static unsigned follow(struct round *r, const struct token *t, unsigned i, const struct question *q)
 {
-	const char *leader = ctl_text(q->answer, "ask");
+	const char *leader = q->answered ? q->answer.ask : "";
 
 	snprintf(r->hint[i].outcome, sizeof(r->hint[i].outcome), "%s",
-	         q->answer ? "it runs, but no leader has decided; see distcloud status there" : q->refused);
+	         q->answered ? "it runs, but no leader has decided; see distcloud status there" : q->refused);
 	if (!*leader)
 		return (i + 1) % r->n;
 	for (unsigned k = 0; k < t->hints; k++)
@@ -100,8 +102,8 @@ static void say_nobody(const struct round *r)
 			        ctl_shown(r->hint[i].outcome));
 }
 
-json_t *stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,
-                     bool *refused)
+bool stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,
+                  struct join_answer *out)
 {
 	uint8_t request[JOIN_REQUEST_BYTES_MAX];
 	struct net_config config = {.server = ADMIN_ID_FIRST, .kind = SERVER_ADMIN, .bind_addr = address,
@@ -112,27 +114,26 @@ json_t *stranger_ask(const struct token *t, const struct tls_key *key, const cha
 	bool answered = false;
 	struct question q;
 
+	*out = (struct join_answer){0};
 	keyring_machine(machine);
 	config.join = (struct span){request, (uint32_t)join_request_encode(t, key->public, machine, request)};
 	for (unsigned i = 0; i < t->hints; i++)
 		memcpy(r.hint[i].addr, t->hint[i], TOKEN_ADDR_BYTES);
 	for (unsigned i = 0, asked = 0; asked < t->hints || clock_boottime() < end; asked++) {
 		ask_once(&config, r.hint[i].addr, &q);
-		if (json_object_get(q.answer, "cert"))
-			return q.answer;
-		if (json_object_get(q.answer, "error")) {
-			fail("%s", ctl_shown(ctl_text(q.answer, "error")));
-			json_decref(q.answer);
-			*refused = true;
-			return NULL;
-		}
-		if (q.answer && !answered) /* dead servers before this one have taken time */
+		*out = q.answer;
+		if (out->admin_cert.has.cert)
+			return out->has.welcome ||
+			       fail("the cluster's answer cannot be read: %s; install its release of distcloud",
+			            out->welcome.invalid);
+		if (out->has.error)
+			return fail("%s", ctl_shown(out->error));
+		if (q.answered && !answered) /* dead servers before this one have taken time */
 			end = clock_boottime() + timeout;
-		answered |= q.answer != NULL;
+		answered |= q.answered;
 		i = follow(&r, t, i, &q);
-		json_decref(q.answer);
 		uv_sleep(PAUSE_MS);
 	}
 	say_nobody(&r);
-	return NULL;
+	return false;
 }

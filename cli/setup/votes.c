@@ -52,18 +52,14 @@ static struct cluster_status *next_try(struct setup *s, char **tried)
 	return NULL;
 }
 
-static enum ctl_exit change(struct setup *s, const struct vote_wish_text *wish, unsigned n)
+static enum ctl_exit change(struct setup *s, const struct vote_change *wish, unsigned n)
 {
-	json_t *done = NULL;
-	const enum ctl_exit code = n ? ctl_change_votes(&s->ctl, wish, n, &done) : CTL_OK;
-
-	json_decref(done);
-	return code;
+	return n ? ctl_change_votes(&s->ctl, wish, n, &(struct vote_reply){0}) : CTL_OK;
 }
 
 bool votes_enter(struct setup *s)
 {
-	struct vote_wish_text wish = {.goal = HINT_GOAL_NO_VOTE};
+	struct vote_change wish = {.goal = HINT_GOAL_NO_VOTE};
 	struct cluster_status *status;
 	char *tried = NULL;
 	bool entered;
@@ -148,7 +144,7 @@ void votes_warn_of_one(const struct setup *s, const struct status_vote_list *vot
 static enum ctl_exit place(struct setup *s, const struct status_vote_list *votes,
                            bool (*goes)(const struct setup *s, const struct status_vote *vote))
 {
-	struct vote_wish_text wish[CONFIG_HINTS_MAX];
+	struct vote_change wish[CONFIG_HINTS_MAX];
 	struct seat seat[CONFIG_HINTS_MAX];
 	const unsigned n = plan_seats(s, votes, goes, seat);
 	unsigned wishes = 0;
@@ -156,11 +152,10 @@ static enum ctl_exit place(struct setup *s, const struct status_vote_list *votes
 
 	for (const struct seat *at = seat; at < seat + n; at++)
 		if (at->goes || at->chosen != at->vote)
-			wish[wishes++] = (struct vote_wish_text){at->id,
-			                                         at->goes     ? HINT_GOAL_GONE
-			                                         : at->chosen ? HINT_GOAL_VOTE
-			                                                      : HINT_GOAL_NO_VOTE,
-			                                         NULL};
+			wish[wishes++] = (struct vote_change){.id = at->id,
+			                                      .goal = at->goes     ? HINT_GOAL_GONE
+			                                              : at->chosen ? HINT_GOAL_VOTE
+			                                                           : HINT_GOAL_NO_VOTE};
 	code = change(s, wish, wishes);
 	if (code == CTL_OK)
 		say(s, seat, n, false);

@@ -19,6 +19,16 @@ static size_t decode(const uint8_t *p, size_t len, uint32_t *code)
 	return *code < least[n] || *code > 0x10ffff || (*code >= 0xd800 && *code <= 0xdfff) ? 0 : n;
 }
 
+bool text_is_utf8(const char *text)
+{
+	uint32_t code;
+	size_t n;
+
+	while (*text && (n = decode((const uint8_t *)text, strnlen(text, CHARACTER_BYTES_MAX), &code)))
+		text += n;
+	return !*text;
+}
+
 static bool is_printable(uint32_t code)
 {
 	static const struct {

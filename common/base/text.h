@@ -15,3 +15,5 @@ char *text_escape_bytes(char *out, size_t size, const void *bytes, size_t len);
 char *text_escape(char *out, size_t size, const char *string);
 
 bool text_is_host_name(const char *text, size_t len); /* and no IP address, not even a mistyped one */
+
+bool text_is_utf8(const char *text);

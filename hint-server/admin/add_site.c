@@ -3,29 +3,6 @@
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 
-#include <stdio.h>
-
-static bool take_site(const json_t *args, struct map_site *out)
-{
-	const char *name = json_string_value(json_object_get(args, "name"));
-	const json_t *list = json_object_get(args, "prefixes"), *one;
-	json_int_t id = json_integer_value(json_object_get(args, "id"));
-	size_t i;
-
-	*out = (struct map_site){0};
-	if (!name || strlen(name) >= sizeof(out->name) || id < 1 || id > SITES_MAX ||
-	    json_array_size(list) > SITE_PREFIXES_MAX)
-		return false;
-	out->id = (uint16_t)id;
-	snprintf(out->name, sizeof(out->name), "%s", name);
-	json_array_foreach(list, i, one) {
-		if (!json_is_string(one) || prefix_parse(json_string_value(one), &out->prefix[i]) < 0)
-			return false;
-		out->prefixes++;
-	}
-	return true;
-}
-
 static void propose(struct hint *h, const struct map_site *site)
 {
 	struct msg op = {.type = MSG_TYPE_op_site};
@@ -46,31 +23,30 @@ static void propose(struct hint *h, const struct map_site *site)
 	map_free(with);
 }
 
-json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status)
+bool sites_run_add(struct admin_call *call, const struct site_spec *in, struct change_reply *out)
 {
+	struct hint *h = call->ctx;
 	struct map_site site;
 	enum status s;
-	json_t *o;
 
-	if (!take_site(args, &site))
-		return admin_refuse(status, STATUS_INVALID,
+	if (!site_spec_parse(in, &site))
+		return admin_reject(call, STATUS_INVALID,
 		                    "say {\"id\", \"name\", \"prefixes\": [text]} of a site");
 	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return reject_not_leader(call);
 	s = catalog_can_add_site(h->catalog, &site);
 	if (s == STATUS_BUSY && catalog_level(h->catalog) >= LEVEL_NAMED_SITES)
-		return admin_refuse(status, s, "another site has its id or its name; an id is never used "
+		return admin_reject(call, s, "another site has its id or its name; an id is never used "
 		                    "again: see distcloud site list");
 	if (s == STATUS_BUSY)
-		return admin_refuse(status, s, "another site has its id, its name or one of its prefixes; an "
+		return admin_reject(call, s, "another site has its id, its name or one of its prefixes; an "
 		                    "id is never used again: see distcloud site list");
 	if (s == STATUS_INVALID)
-		return admin_refuse(status, s, "it needs a name, and prefixes until the upgrade is finished");
+		return admin_reject(call, s, "it needs a name, and prefixes until the upgrade is finished");
 	if (s != STATUS_OK && s != STATUS_EXISTS)
-		return admin_refuse(status, s, "there are as many sites as there can be");
+		return admin_reject(call, s, "there are as many sites as there can be");
 	if (s == STATUS_OK)
 		propose(h, &site);
-	o = json_object();
-	admin_put_bool(o, "changed", s == STATUS_OK);
-	return o;
+	out->changed = s == STATUS_OK;
+	return true;
 }

@@ -26,11 +26,16 @@ static const char too_little_left[] = "too little would be left: the last core s
 static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
                                    "such as /dir/file, or lies in one of its mounts";
 
-bool asker_owns(struct hint *h, const json_t *args, server_id_t id)
+bool reject_not_leader(struct admin_call *call)
+{
+	return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
+}
+
+bool asker_owns(struct hint *h, project_t asker, server_id_t id)
 {
 	struct catalog_cert cert;
 
-	return !admin_asker(args) || (catalog_cert(h->catalog, id, &cert) && cert.project == admin_asker(args));
+	return !asker || (catalog_cert(h->catalog, id, &cert) && cert.project == asker);
 }
 
 bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inode *out)
@@ -82,30 +87,30 @@ static bool run_rival(struct admin_call *call, const struct rival_request *in, s
 	return true;
 }
 
-static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
+static bool run_stepdown(struct admin_call *call, const struct no_fields *in UNUSED,
+                         struct no_fields *out UNUSED)
 {
-	struct hint *h = ctx;
+	struct hint *h = call->ctx;
 
-	(void)args;
 	if (!h->leader->elected)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return reject_not_leader(call);
 	voter_stepdown(h->voter);
-	return json_object();
+	return true;
 }
 
 /* `name`: a site was named; `site`: its id, if there is such a one. */
-static json_t *drain_refused(enum status *status, enum status s, const char *name, uint16_t site)
+static bool drain_refused(struct admin_call *call, enum status s, const char *name, uint16_t site)
 {
 	if (s == STATUS_NOT_FOUND && site)
-		return admin_refuse(status, s, "it has no core server, so there is nothing to drain. A site is "
+		return admin_reject(call, s, "it has no core server, so there is nothing to drain. A site is "
 		                    "never deleted, and an empty one does no harm: machines in its network "
 		                    "take another name with distcloud join --site NAME");
 	if (s == STATUS_NOT_FOUND)
-		return admin_refuse(status, s, name ? "no core server is known in a site of that name"
-		                                    : "no core server of that number is known");
+		return admin_reject(call, s, name ? "no core server is known in a site of that name"
+		                                  : "no core server of that number is known");
 	if (s == STATUS_NO_SPACE)
-		return admin_refuse(status, s, too_little_left);
-	return admin_refuse(status, s, "this hint server does not lead");
+		return admin_reject(call, s, too_little_left);
+	return admin_reject(call, s, "this hint server does not lead");
 }
 
 json_t *admin_refuse_with(enum status *status, enum status s, char *text)
@@ -116,88 +121,65 @@ json_t *admin_refuse_with(enum status *status, enum status s, char *text)
 	return o;
 }
 
-/* {"server": id} or {"site": name}, {"drain": bool, "confirm": bool} -> {"changed": false if it is so already,
- * "costs": what was confirmed, "given_up": the leader had drained that server} */
-static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
+static bool run_drain(struct admin_call *call, const struct drain_request *in, struct drain_reply *out)
 {
-	struct hint *h = ctx;
-	const char *name = json_string_value(json_object_get(args, "site"));
+	struct hint *h = call->ctx;
+	const char *name = in->has.site ? in->site : NULL;
 	const uint16_t site = hint_site_called(h, name);
-	const server_id_t server = name ? 0 : (server_id_t)json_integer_value(json_object_get(args, "server"));
-	const bool drain = json_is_true(json_object_get(args, "drain"));
+	const server_id_t server = name ? 0 : in->server;
+	const bool drain = in->drain;
 	char *text = drain ? project_needs_server(h, server, site) : NULL;
 	struct catalog_server before;
 	enum drain_word word;
 	enum status s;
-	json_t *o;
 
 	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
-		return admin_refuse_with(status, STATUS_NO_SPACE, text);
-	text = drain ? safety_drain_costs(h, server, site) : NULL;
-	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
-	if (text && !json_is_true(json_object_get(args, "confirm"))) {
-		o = admin_refuse_with(status, STATUS_NO_SPACE,
-		                      mem_printf("too little would be left: %s. Add core servers first, or "
-		                                 "repeat the command with --accept-less-safety", text));
-		mem_free(text);
-		return o;
-	}
+		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
+	out->costs = drain ? arena_take_text(call->arena, safety_drain_costs(h, server, site)) : NULL;
+	word = !drain ? DRAIN_UNDO : out->costs ? DRAIN_CONFIRMED : DRAIN_SAFE;
+	if (out->costs && !in->confirm)
+		return admin_reject(call, STATUS_NO_SPACE,
+		                    "too little would be left: %s. Add core servers first, or "
+		                    "repeat the command with --accept-less-safety", out->costs);
 	s = name ? hint_drain_site(h, site, word) : hint_drain(h, server, word);
-	o = s == STATUS_OK || s == STATUS_EXISTS ? json_object() : drain_refused(status, s, name, site);
-	if (s == STATUS_OK || s == STATUS_EXISTS) {
-		admin_put_bool(o, "changed", s == STATUS_OK);
-		admin_put_text(o, "costs", text ? text : "");
-		if (catalog_server(h->catalog, server, &before) && before.flags & CATALOG_SERVER_GIVEN_UP)
-			admin_put_bool(o, "given_up", true);
-	}
-	mem_free(text);
-	return o;
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return drain_refused(call, s, name, site);
+	out->changed = s == STATUS_OK;
+	out->given_up = catalog_server(h->catalog, server, &before) && before.flags & CATALOG_SERVER_GIVEN_UP;
+	return true;
 }
 
-/* {"id", "name", "prefixes": [text]} -> {"changed": false if it is there already} */
-static json_t *run_site_add(void *ctx, const json_t *args, enum status *status)
-{
-	return hint_add_site_json(ctx, args, status);
-}
-
-static json_t *refuse_running(const struct hint *h, server_id_t server, enum status *status)
+static bool refuse_running(const struct hint *h, server_id_t server, struct admin_call *call)
 {
 	const struct sess *s = sessions_of_server(h, server);
 	const bool silent = s && (relay_lost(h, server) || !evidence_alive(h, s));
-	json_t *o = admin_refuse(status, STATUS_BUSY,
-	                         silent ? "it is not heard, but its session still runs: wait some seconds"
-	                                : "it runs: stop it first");
 
-	admin_put_bool(o, "silent", silent);
-	return o;
+	FIELD_SET(&call->refusal, silent, silent);
+	return admin_reject(call, STATUS_BUSY,
+	                    silent ? "it is not heard, but its session still runs: wait some seconds"
+	                           : "it runs: stop it first");
 }
 
-/* {"server": id} -> {"changed": false if it is so already, "pardoned": some were refused under that id, and may
- * come again, "missed": the server itself still is}. A refusal has "silent" if only its session is left. */
-static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
+static bool run_forget(struct admin_call *call, const struct forget_request *in, struct forget_reply *out)
 {
-	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
-	bool pardoned = false, missed;
-	enum status s = asker_owns(ctx, args, server) ? hint_forget(ctx, server, &pardoned) : STATUS_NOT_FOUND;
-	json_t *o;
+	enum status s = STATUS_NOT_FOUND;
 
-	missed = pardoned && (s == STATUS_NOT_FOUND || s == STATUS_NOT_EMPTY || s == STATUS_BUSY);
-	if (missed)
+	if (asker_owns(call->ctx, call->asker, in->server))
+		s = hint_forget(call->ctx, in->server, &out->pardoned);
+	out->missed = out->pardoned && (s == STATUS_NOT_FOUND || s == STATUS_NOT_EMPTY || s == STATUS_BUSY);
+	if (out->missed)
 		s = STATUS_OK;
 	if (s == STATUS_NOT_FOUND)
-		return admin_refuse(status, s, "no core or access server of that number is known");
+		return admin_reject(call, s, "no core or access server of that number is known");
 	if (s == STATUS_NOT_EMPTY)
-		return admin_refuse(status, s, "it may have replicas of files: distcloud server drain, then "
+		return admin_reject(call, s, "it may have replicas of files: distcloud server drain, then "
 		                    "wait until it is drained");
 	if (s == STATUS_BUSY)
-		return refuse_running(ctx, server, status);
+		return refuse_running(call->ctx, in->server, call);
 	if (s != STATUS_OK && s != STATUS_EXISTS)
-		return admin_refuse(status, s, "this hint server does not lead");
-	o = json_object();
-	admin_put_bool(o, "changed", s == STATUS_OK || pardoned);
-	admin_put_bool(o, "pardoned", pardoned);
-	admin_put_bool(o, "missed", missed);
-	return o;
+		return admin_reject(call, s, "this hint server does not lead");
+	out->changed = s == STATUS_OK || out->pardoned;
+	return true;
 }
 
 static bool run_rebalance(struct admin_call *call, const struct rebalance_request *in, struct change_reply *out)
@@ -211,26 +193,26 @@ static bool run_rebalance(struct admin_call *call, const struct rebalance_reques
 static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(status, status_answer),
 	ADMIN_HANDLER(file_show, file_run_show),
-	UNTYPED_HANDLER("stepdown", run_stepdown, 0),
-	UNTYPED_HANDLER("drain", run_drain, 0),
-	UNTYPED_HANDLER("site-add", run_site_add, 0),
-	UNTYPED_HANDLER("formatted", hint_formatted_json, 0),
-	UNTYPED_HANDLER("forget", run_forget, 0),
+	ADMIN_HANDLER(stepdown, run_stepdown),
+	ADMIN_HANDLER(drain, run_drain),
+	ADMIN_HANDLER(site_add, sites_run_add),
+	ADMIN_HANDLER(formatted, sites_run_formatted),
+	ADMIN_HANDLER(forget, run_forget),
 	ADMIN_HANDLER(rebalance, run_rebalance),
 	ADMIN_HANDLER(rebuilds, rebuilds_run),
-	UNTYPED_HANDLER("rebuild-pause", auto_rebuild_run_pause, LEVEL_REBUILD),
-	UNTYPED_HANDLER("policy", policy_run, LEVEL_QUORUMS),
-	UNTYPED_HANDLER("policy-compression", policy_run_compression, LEVEL_COMPRESSION),
-	UNTYPED_HANDLER("policy-times", policy_run_times, LEVEL_POLICY_TIMES),
+	ADMIN_HANDLER(rebuild_pause, auto_rebuild_run_pause),
+	ADMIN_HANDLER(policy, policy_run),
+	ADMIN_HANDLER(policy_compression, policy_run_compression),
+	ADMIN_HANDLER(policy_times, policy_run_times),
 	ADMIN_HANDLER(why, why_run),
 	UNTYPED_HANDLER("image-list", images_run, 0),
 	ADMIN_HANDLER(rival, run_rival),
-	UNTYPED_HANDLER("certs", certs_run_list, LEVEL_TLS),
-	UNTYPED_HANDLER("cert-mode", certs_run_mode, LEVEL_TLS),
-	UNTYPED_HANDLER("cert-issue", certs_run_issue, LEVEL_TLS),
-	UNTYPED_HANDLER("cert-renew", certs_run_renew, LEVEL_TLS),
-	UNTYPED_HANDLER("cert-revoke", certs_run_revoke, LEVEL_TLS),
-	UNTYPED_HANDLER("invite", join_run_invite, LEVEL_TLS),
+	ADMIN_HANDLER(certs, certs_run_list),
+	ADMIN_HANDLER(cert_mode, certs_run_mode),
+	ADMIN_HANDLER(cert_issue, certs_run_issue),
+	ADMIN_HANDLER(cert_renew, certs_run_renew),
+	ADMIN_HANDLER(cert_revoke, certs_run_revoke),
+	ADMIN_HANDLER(invite, join_run_invite),
 	UNTYPED_HANDLER("project", project_run, LEVEL_PROJECTS),
 	UNTYPED_HANDLER("project-list", project_run_list, LEVEL_PROJECTS),
 	UNTYPED_HANDLER("project-show", project_run_show, LEVEL_PROJECTS),
@@ -244,9 +226,9 @@ static const struct admin_handler verbs[] = {
 	UNTYPED_HANDLER("drill", drill_run, LEVEL_DRILLS),
 	UNTYPED_HANDLER("drill-reports", drill_run_reports, LEVEL_DRILLS),
 	UNTYPED_HANDLER("notify", notify_run, LEVEL_NOTIFY),
-	UNTYPED_HANDLER("restored", restored_run, 0),
+	ADMIN_HANDLER(restored, restored_run),
 	ADMIN_HANDLER(upgrade_finish, level_run_finish),
-	UNTYPED_HANDLER("vote", vote_run, LEVEL_VOTES),
+	ADMIN_HANDLER(vote, vote_run),
 };
 
 /* --- orders --- */

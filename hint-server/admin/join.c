@@ -4,7 +4,6 @@
  * goes on from there, so each change of leader adds a minute at most, and the time without one. */
 #include "hint-server/catalog/tokens.h"
 
-#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/certs.h"
@@ -54,122 +53,103 @@ void hint_age_tokens(struct hint *h)
 /* --- inviting --- */
 
 /* The voters that are heard, then the others that are. */
-static json_t *where_to_ask(const struct hint *h)
+static void where_to_ask(const struct hint *h, struct arena *a, struct text_list *out)
 {
-	json_t *list = json_array();
-
 	for (unsigned pass = 0; pass < 2; pass++)
 		FOR_EACH_VOTER(h, v)
 			if (v->vote == (pass == 0) && hint_is_there(h, v))
-				(void)json_array_append_new(list, admin_text(v->addr));
-	return list;
+				LIST_APPEND(a, out, arena_text(a, v->addr));
 }
 
-json_t *join_run_invite(void *ctx, const json_t *args, enum status *status)
+bool join_run_invite(struct admin_call *call, const struct invite_request *in, struct invite_reply *out)
 {
-	struct hint *h = ctx;
-	const json_int_t valid_ms = json_integer_value(json_object_get(args, "valid_ms"));
-	const char *name = json_string_value(json_object_get(args, "project"));
+	struct hint *h = call->ctx;
 	struct catalog_project project = {0};
-	uint8_t hash[TOKEN_HASH_BYTES];
 	struct catalog_tls tls;
 	struct msg op;
-	json_t *o;
 
 	if (!certs_leads(h))
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return reject_not_leader(call);
 	catalog_tls(h->catalog, &tls);
 	if (tls.mode != TLS_DEMANDED)
-		return admin_refuse(status, STATUS_NOT_PERMITTED, "machines join only a cluster that demands "
+		return admin_reject(call, STATUS_NOT_PERMITTED, "machines join only a cluster that demands "
 		                    "TLS: run distcloud cert offer, then distcloud cert demand");
-	if (admin_get_hex(args, "hash", hash, sizeof(hash)).len != sizeof(hash) || valid_ms < 1 ||
-	    valid_ms > VALID_MS_MAX)
-		return admin_refuse(status, STATUS_INVALID, "a token is valid for a week at most");
+	if (in->hash.len != TOKEN_HASH_BYTES || in->valid_ms < 1 || in->valid_ms > VALID_MS_MAX)
+		return admin_reject(call, STATUS_INVALID, "a token is valid for a week at most");
 	if (catalog_open_tokens(h->catalog) >= TOKENS_MAX)
-		return admin_refuse(status, STATUS_RANGE, "too many tokens are unused: use them, or wait until "
+		return admin_reject(call, STATUS_RANGE, "too many tokens are unused: use them, or wait until "
 		                    "they expire");
-	if (name && (!project_called(h, name, &project) || project.removing))
-		return admin_refuse(status, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
-	op = word(h, TOKEN_MAKE, hash, valid_ms * NSEC_MSEC);
+	if (in->has.project && (!project_called(h, in->project, &project) || project.removing))
+		return admin_reject(call, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
+	op = word(h, TOKEN_MAKE, in->hash.p, in->valid_ms * NSEC_MSEC);
 	op.op_token.project = project.number;
 	order_propose(h, &op);
-	o = json_pack("{s:o}", "hints", where_to_ask(h));
-	admin_put_bool(o, "restoring", catalog_restored(h->catalog).open);
-	admin_put_hex(o, "ca", tls.ca.der, tls.ca.len);
-	return o;
+	where_to_ask(h, call->arena, &out->hints);
+	out->restoring = catalog_restored(h->catalog).open;
+	out->ca = (struct span){arena_dup(call->arena, tls.ca.der, tls.ca.len), tls.ca.len};
+	return true;
 }
 
 /* --- joining --- */
 
-static json_t *refuse(const char *why)
-{
-	return json_pack("{s:s}", "error", why);
-}
-
-static json_t *describe(struct hint *h, const struct catalog_token *t)
+static struct join_welcome describe(struct hint *h, struct arena *a, const struct catalog_token *t)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *hints = json_array(), *machines = json_object(), *o;
+	struct join_welcome w = {.admin = t->admin, .number = t->number};
 	struct catalog_project project;
 
+	for (unsigned i = 0; i < map->sites; i++)
+		LIST_APPEND(a, &w.sites, site_spec_of(a, &map->site[i]));
 	for (unsigned i = 0; i < map->servers; i++)
-		(void)json_object_set_new(machines, map->server[i].machine, json_true());
+		LIST_NEW(a, &w.machines, .name = arena_text(a, map->server[i].machine), .taken = true);
 	FOR_EACH_VOTER(h, v)
-		(void)json_array_append_new(
-			hints, json_pack("{s:I, s:o, s:b, s:i, s:b}", "id", (json_int_t)v->id, "addr",
-			                 admin_text(v->addr), "vote", v->vote, "site",
-			                 (int)hint_voter_site(h, v), "heard", hint_is_there(h, v)));
-	o = json_pack("{s:I, s:I, s:o, s:o, s:o}", "admin", (json_int_t)t->admin, "number",
-	              (json_int_t)t->number, "sites", hint_sites_json(map), "hints", hints,
-	              "machines", machines);
+		LIST_NEW(a, &w.hints, .id = v->id, .addr = arena_text(a, v->addr), .vote = v->vote,
+		         .site = hint_voter_site(h, v), .heard = hint_is_there(h, v));
 	if (catalog_project(h->catalog, t->project, &project)) {
-		admin_put(o, "project", project.number);
-		admin_put_text(o, "project_name", project.name);
-		admin_put(o, "access", t->number * IDS_OF_MACHINE + ACCESS_DIGIT);
+		w.project = project.number;
+		w.project_name = arena_text(a, project.name);
 	}
-	return o;
+	return w;
 }
 
-static json_t *answer_used(struct hint *h, const struct catalog_token *t, const struct join_request *r)
+static struct join_answer answer_used(struct hint *h, struct arena *a, const struct catalog_token *t,
+                                      const struct join_request *r)
 {
 	struct catalog_cert cert;
-	char *why;
-	json_t *o;
 
 	if (catalog_cert(h->catalog, t->admin, &cert) && !cert_is_revoked(&cert) &&
 	    memcmp(cert.key, r->key, TLS_KEY_BYTES) == 0)
-		return describe(h, t);
-	why = mem_printf("this token was used already, by machine %s, and each is good once: " ANOTHER,
-	                 cert.machine);
-	o = refuse(why);
-	mem_free(why);
-	return o;
+		return (struct join_answer){.welcome = describe(h, a, t)};
+	return (struct join_answer){
+		.error = arena_printf(
+			a, "this token was used already, by machine %s, and each is good once: " ANOTHER,
+			cert.machine)};
 }
 
-json_t *hint_join(struct hint *h, const struct join_request *r)
+struct join_answer hint_join(struct hint *h, struct arena *a, const struct join_request *r)
 {
 	const struct hint_voter *leader = h->started ? voters_find(h, voter_leader(h->voter)) : NULL;
 	struct catalog_token t;
 	struct msg op;
 
 	if (!certs_leads(h))
-		return leader ? json_pack("{s:o}", "ask", admin_text(leader->addr)) : json_object();
+		return (struct join_answer){.ask = leader ? arena_text(a, leader->addr) : NULL};
 	if (!catalog_token(h->catalog, r->hash, &t))
-		return refuse("the cluster does not know this token: " ANOTHER);
+		return (struct join_answer){.error = "the cluster does not know this token: " ANOTHER};
 	if (!catalog_project_lives(h->catalog, t.project))
-		return refuse("this token is for a project that was removed");
+		return (struct join_answer){.error = "this token is for a project that was removed"};
 	if (t.admin)
-		return answer_used(h, &t, r);
+		return answer_used(h, a, &t, r);
 	if (!token_is_open(&t))
-		return refuse("this token has expired: " ANOTHER);
+		return (struct join_answer){.error = "this token has expired: " ANOTHER};
 	if (counted(h, &t) >= t.left) {
 		age(h, &t);
-		return json_object();
+		return (struct join_answer){0};
 	}
 	op = word(h, TOKEN_USE, t.hash, 0);
 	op.op_token.issued = h->env->wall(h->env) / NSEC_SEC;
 	op.op_token.key = (struct span){r->key, TLS_KEY_BYTES};
 	op.op_token.machine = (struct span){(const uint8_t *)r->machine, (uint32_t)strlen(r->machine)};
 	certs_propose(h, &op);
-	return json_object();
+	return (struct join_answer){0};
 }

@@ -53,70 +53,68 @@ enum status hint_set_policy_time(struct hint *h, enum policy_time which, uint32_
 	return STATUS_OK;
 }
 
-json_t *policy_run(void *ctx, const json_t *args, enum status *status)
+bool policy_run(struct admin_call *call, const struct policy_request *in, struct cluster_policy *out)
 {
-	struct hint *h = ctx;
-	const char *alone = json_string_value(json_object_get(args, "alone"));
-	const char *prefer = json_string_value(json_object_get(args, "prefer"));
+	struct hint *h = call->ctx;
+	const enum alone_policy alone = alone_policy_named(in->alone);
+	const char *prefer = in->has.prefer ? in->prefer : NULL;
 	struct catalog_policy policy = catalog_policy(h->catalog);
 	uint16_t two[2];
 	enum status s;
-	json_t *o;
 
-	if (alone && strcmp(alone, "go-on") != 0 && strcmp(alone, "wait") != 0)
-		return admin_refuse(status, STATUS_INVALID, "--alone is go-on or wait");
+	if (in->has.alone && alone == ALONE_POLICY_UNKNOWN)
+		return admin_reject(call, STATUS_INVALID, "--alone is go-on or wait");
 	if (prefer && !hint_site_called(h, prefer))
-		return admin_refuse(status, STATUS_NOT_FOUND, "no site has that name; see distcloud site list");
+		return admin_reject(call, STATUS_NOT_FOUND, "no site has that name; see distcloud site list");
 	if (prefer && catalog_two_sites(h->catalog, two) && hint_site_called(h, prefer) != two[0] &&
 	    hint_site_called(h, prefer) != two[1])
-		return admin_refuse(status, STATUS_INVALID,
+		return admin_reject(call, STATUS_INVALID,
 		                    "that site has no core server and cannot go on; name one of the two rooms");
-	policy.go_on = alone ? strcmp(alone, "go-on") == 0 : policy.go_on;
+	policy.go_on = in->has.alone ? alone == ALONE_POLICY_GO_ON : policy.go_on;
 	policy.prefer = prefer ? hint_site_called(h, prefer) : policy.prefer;
 	policy.verdict = policy.go_on ? policy.verdict : 0;
 	s = hint_set_policy(h, policy.go_on, policy.prefer);
 	if (s == STATUS_NOT_LEADER)
-		return admin_refuse(status, s, "this hint server does not lead");
-	o = policy_json(h, policy);
-	admin_put_bool(o, "changed", s == STATUS_OK);
-	return o;
+		return reject_not_leader(call);
+	*out = policy_describe(h, call->arena, policy);
+	FIELD_SET(out, changed, s == STATUS_OK);
+	return true;
 }
 
-/* A verb of its own, because an older leader would ignore another argument of "policy". */
-json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status)
+bool policy_run_compression(struct admin_call *call, const struct policy_request *in,
+                            struct cluster_policy *out)
 {
-	const char *word = json_string_value(json_object_get(args, "compression"));
-	json_t *o;
+	const enum compression_policy wanted = compression_policy_named(in->compression);
 
-	if (!word || (strcmp(word, "on") != 0 && strcmp(word, "off") != 0))
-		return admin_refuse(status, STATUS_INVALID, "--compression is on or off");
-	o = policy_run(ctx, args, status);
-	if (*status == STATUS_OK && hint_set_compression(ctx, strcmp(word, "on") == 0) == STATUS_OK) {
-		admin_put_text(o, "compression", word);
-		admin_put_bool(o, "changed", true);
-	}
-	return o;
+	if (wanted == COMPRESSION_POLICY_UNKNOWN)
+		return admin_reject(call, STATUS_INVALID, "--compression is on or off");
+	if (!policy_run(call, in, out))
+		return false;
+	out->changed |= hint_set_compression(call->ctx, wanted == COMPRESSION_POLICY_ON) == STATUS_OK;
+	out->compression = wanted;
+	return true;
 }
 
-json_t *policy_run_times(void *ctx, const json_t *args, enum status *status)
+static bool change_time(struct hint *h, enum policy_time which, uint64_t seconds, uint64_t *reported)
 {
-	json_t *o;
+	*reported = seconds;
+	return hint_set_policy_time(h, which, (uint32_t)seconds) == STATUS_OK;
+}
 
-	for (unsigned i = 0; i < POLICY_TIMES; i++) {
-		const json_t *given = json_object_get(args, policy_time_key[i]);
+bool policy_run_times(struct admin_call *call, const struct policy_request *in, struct cluster_policy *out)
+{
+	struct hint *h = call->ctx;
 
-		if (given && (!json_is_integer(given) || (uint64_t)json_integer_value(given) > UINT32_MAX))
-			return admin_refuse(status, STATUS_INVALID, "a time of the policy is in whole seconds");
-	}
-	o = (json_object_get(args, "compression") ? policy_run_compression : policy_run)(ctx, args, status);
-	for (unsigned i = 0; i < POLICY_TIMES && *status == STATUS_OK; i++) {
-		const json_t *given = json_object_get(args, policy_time_key[i]);
-		const uint32_t seconds = (uint32_t)json_integer_value(given);
-
-		if (given && hint_set_policy_time(ctx, i, seconds) == STATUS_OK) {
-			admin_put(o, policy_time_key[i], seconds);
-			admin_put_bool(o, "changed", true);
-		}
-	}
-	return o;
+	if (in->scrub_every_s > UINT32_MAX || in->rebuild_after_s > UINT32_MAX || in->trash_s > UINT32_MAX)
+		return admin_reject(call, STATUS_INVALID, "a time of the policy is in whole seconds");
+	if (!(in->has.compression ? policy_run_compression : policy_run)(call, in, out))
+		return false;
+	if (in->has.scrub_every_s)
+		out->changed |= change_time(h, POLICY_SCRUB_EVERY, in->scrub_every_s, &out->scrub_every_s);
+	if (in->has.rebuild_after_s)
+		out->changed |=
+			change_time(h, POLICY_REBUILD_AFTER, in->rebuild_after_s, &out->rebuild_after_s);
+	if (in->has.trash_s)
+		out->changed |= change_time(h, POLICY_TRASH, in->trash_s, &out->trash_s);
+	return true;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/admin/verbs/cluster.h"
+#include "common/admin/verbs/join.h"
 #include "common/admin/verbs/why.h"
 #include "common/server/admin.h"
 #include "hint-server/health/health.h"
@@ -12,33 +13,30 @@ void order_propose(struct hint *h, const struct msg *op);
 /* The same for a change that has to recall leases first. explain() words any status but OK. */
 void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
 /* True if an administrator asks, or a member of the project that this server or command belongs to. */
-bool asker_owns(struct hint *h, const json_t *args, server_id_t id);
+bool asker_owns(struct hint *h, project_t asker, server_id_t id);
 /* Finds the inode, or rejects the call. For a member, a path in another project does not exist. */
 bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
 /* The same for verbs that only the leader answers. `path` is NULL if the request has none. */
 bool admin_leader_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
+bool reject_not_leader(struct admin_call *call);
 /* The inode of the verb's "path". Returns NULL, or the refusal. */
 json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status);
 json_t *admin_refuse_with(enum status *status, enum status s, char *text); /* takes over `text` */
 
 /* --- add_site.c, sites.c --- */
-json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
-json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] */
-/* A verb of the leader: {"sites": [{"id", "name", "prefixes"}], "session_ms", "shared_ms", "recorded": false if
- * sites that were added may be among them}. */
-json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
+site_add_handler sites_run_add;
+formatted_handler sites_run_formatted;
 
 /* --- rebuild_pause.c --- */
-/* The verb "rebuild-pause": {"seconds": 0 ends it} -> {"changed", "paused_s"} */
-json_t *auto_rebuild_run_pause(void *ctx, const json_t *args, enum status *status);
+rebuild_pause_handler auto_rebuild_run_pause;
 
 /* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
 void certs_warn(struct hint *h, struct cluster_status *status); /* by the catalog and the servers' reports */
-json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);
-json_t *certs_run_mode(void *ctx, const json_t *args, enum status *status);
-json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status);
-json_t *certs_run_renew(void *ctx, const json_t *args, enum status *status);
-json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status);
+certs_handler certs_run_list;
+cert_mode_handler certs_run_mode;
+cert_issue_handler certs_run_issue;
+cert_renew_handler certs_run_renew;
+cert_revoke_handler certs_run_revoke;
 
 /* --- drain_fit.c --- */
 /* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
@@ -77,12 +75,9 @@ json_t *notify_run(void *ctx, const json_t *args, enum status *status);
 /* --- policy.c --- */
 
 uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
-/* The verb "policy": {"alone": "go-on"|"wait", "prefer": name}, both optional -> policy_json(), "changed". */
-json_t *policy_run(void *ctx, const json_t *args, enum status *status);
-/* The verb "policy-compression": the same, and {"compression": "on"|"off"}. */
-json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status);
-/* The verb "policy-times": the same, and any of {"scrub_every_s", "rebuild_after_s", "trash_s"}. */
-json_t *policy_run_times(void *ctx, const json_t *args, enum status *status);
+policy_handler policy_run;
+policy_compression_handler policy_run_compression;
+policy_times_handler policy_run_times;
 
 /* --- project.c, project_show.c --- */
 
@@ -119,8 +114,7 @@ struct image_name {
 json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct image_name *name); /* or NULL */
 
 /* --- join.c --- */
-/* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
-json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
+invite_handler join_run_invite;
 
 /* --- rebuilds.c --- */
 /* Adds "rebuilding": the ids of the core servers whose new disks may not have all their data yet. */
@@ -128,8 +122,7 @@ void rebuilds_add(struct hint *h, struct cluster_status *status);
 rebuilds_handler rebuilds_run;
 
 /* --- restored.c --- */
-/* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
-json_t *restored_run(void *ctx, const json_t *args, enum status *status);
+restored_handler restored_run;
 
 /* --- status.c --- */
 status_handler status_answer;
@@ -148,9 +141,7 @@ json_t *trash_run_restore(void *ctx, const json_t *args, enum status *status);
 json_t *trash_run_purge(void *ctx, const json_t *args, enum status *status);
 
 /* --- vote.c --- */
-/* The verb "vote": {"servers": [{"id", "goal", "addr"}], "watch": bool}, as in hint_vote() -> {"state": "done"|
- * "under-way"|"again", "waits": a sentence unless it is done, "voters": [id]}. */
-json_t *vote_run(void *ctx, const json_t *args, enum status *status);
+vote_handler vote_run;
 
 /* --- upgrade.c --- */
 /* The verb "upgrade-finish" -> {"changed": bool, "level"}. */

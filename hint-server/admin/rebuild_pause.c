@@ -16,16 +16,13 @@ enum status hint_pause_rebuilds(struct hint *h, uint32_t seconds)
 	return STATUS_OK;
 }
 
-json_t *auto_rebuild_run_pause(void *ctx, const json_t *args, enum status *status)
+bool auto_rebuild_run_pause(struct admin_call *call, const struct pause_request *in, struct pause_reply *out)
 {
-	const json_t *given = json_object_get(args, "seconds");
-	const uint64_t seconds = (uint64_t)json_integer_value(given);
 	enum status s;
 
-	if (!json_is_integer(given) || seconds > REBUILD_PAUSE_MAX_S)
-		return admin_refuse(status, STATUS_INVALID, "a pause lasts whole seconds, and 30 days at most");
-	s = hint_pause_rebuilds(ctx, (uint32_t)seconds);
-	if (s == STATUS_NOT_LEADER)
-		return admin_refuse(status, s, "this hint server does not lead");
-	return json_pack("{s:b, s:I}", "changed", s == STATUS_OK, "paused_s", (json_int_t)seconds);
+	if (!in->has.seconds || in->seconds > REBUILD_PAUSE_MAX_S)
+		return admin_reject(call, STATUS_INVALID, "a pause lasts whole seconds, and 30 days at most");
+	s = hint_pause_rebuilds(call->ctx, (uint32_t)in->seconds);
+	*out = (struct pause_reply){.changed = s == STATUS_OK, .paused_s = in->seconds};
+	return s != STATUS_NOT_LEADER || reject_not_leader(call);
 }

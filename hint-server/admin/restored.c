@@ -14,24 +14,23 @@ enum status hint_end_restore(struct hint *h)
 	return STATUS_OK;
 }
 
-json_t *restored_run(void *ctx, const json_t *args, enum status *status)
+bool restored_run(struct admin_call *call, const struct restored_request *in, struct restored_reply *out)
 {
-	struct hint *h = ctx;
+	struct hint *h = call->ctx;
 	const struct catalog_restored r = catalog_restored(h->catalog);
-	uint8_t bytes[HINT_LIST_BYTES_MAX];
+	uint8_t *bytes = arena_alloc(call->arena, HINT_LIST_BYTES_MAX);
 	struct hint_list hints;
-	json_t *o;
 
 	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return reject_not_leader(call);
 	if (!r.server)
-		return admin_refuse(status, STATUS_NOT_FOUND, "the catalog has never been restored");
-	o = restored_json(h);
-	admin_put(o, "timeline", r.timeline);
-	admin_put(o, "index", r.index);
+		return admin_reject(call, STATUS_NOT_FOUND, "the catalog has never been restored");
+	out->state = restored_describe(h, call->arena);
+	out->timeline = r.timeline;
+	out->index = r.index;
 	catalog_hints(h->catalog, &hints);
-	admin_put_hex(o, "hints", bytes, hint_list_encode(&hints, bytes));
-	if (json_is_true(json_object_get(args, "finish")))
-		admin_put_bool(o, "changed", hint_end_restore(h) == STATUS_OK);
-	return o;
+	out->hints = (struct span){bytes, (uint32_t)hint_list_encode(&hints, bytes)};
+	if (in->finish)
+		FIELD_SET(out, changed, hint_end_restore(h) == STATUS_OK);
+	return true;
 }

@@ -153,53 +153,38 @@ enum vote_answer hint_vote(struct hint *h, const struct vote_wish *wish, unsigne
 
 /* --- the verb --- */
 
-static bool take_wish(const json_t *o, struct vote_wish *out)
+bool vote_run(struct admin_call *call, const struct vote_request *in, struct vote_reply *out)
 {
-	const json_int_t id = json_integer_value(json_object_get(o, "id"));
-	enum hint_goal goal;
-
-	const char *name = json_string_value(json_object_get(o, "goal"));
-
-	goal = hint_goal_named(name);
-	if (!name || strcmp(name, hint_goal_name(goal)) != 0)
-		return false;
-	*out = (struct vote_wish){(server_id_t)id, goal, json_string_value(json_object_get(o, "addr"))};
-	return id > 0 && id < SERVER_LEADER;
-}
-
-json_t *vote_run(void *ctx, const json_t *args, enum status *status)
-{
-	static const char *const states[] = {
-		[VOTE_DONE] = "done", [VOTE_UNDER_WAY] = "under-way", [VOTE_AGAIN] = "again",
-	};
-	struct hint *h = ctx;
+	static const enum vote_state states[] = {[VOTE_DONE] = VOTE_STATE_DONE,
+	                                         [VOTE_UNDER_WAY] = VOTE_STATE_UNDER_WAY,
+	                                         [VOTE_AGAIN] = VOTE_STATE_AGAIN};
+	struct hint *h = call->ctx;
 	const struct hint_list *members = &h->node.members.applied;
-	const json_t *servers = json_object_get(args, "servers");
-	const size_t n = json_array_size(servers);
+	const size_t n = in->servers.n;
 	struct vote_wish wish[HINT_LIST_MAX];
 	char why[VOTE_WHY_BYTES];
 	enum vote_answer answer;
 	bool valid = n > 0 && n <= ARRAY_LEN(wish);
-	json_t *o, *voters;
 
-	for (size_t i = 0; valid && i < n; i++)
-		valid = take_wish(json_array_get(servers, i), &wish[i]);
+	for (size_t i = 0; valid && i < n; i++) {
+		const struct vote_change *c = in->servers.at[i];
+
+		wish[i] = (struct vote_wish){c->id, c->goal, c->addr};
+		valid = c->has.goal && c->id > 0 && c->id < SERVER_LEADER;
+	}
 	if (!valid)
-		return admin_refuse(status, STATUS_INVALID,
+		return admin_reject(call, STATUS_INVALID,
 		                    "say {\"servers\": [{\"id\", \"goal\", \"addr\"}]}");
-	answer = hint_vote(h, wish, (unsigned)n, json_is_true(json_object_get(args, "watch")), why);
+	answer = hint_vote(h, wish, (unsigned)n, in->watch, why);
 	if (answer == VOTE_NOT_LEADER)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+		return reject_not_leader(call);
 	if (answer == VOTE_REFUSED)
-		return admin_refuse(status, STATUS_NOT_PERMITTED, why);
-	o = json_object();
-	admin_put_text(o, "state", states[answer]);
+		return admin_reject(call, STATUS_NOT_PERMITTED, "%s", why);
+	out->state = states[answer];
 	if (answer != VOTE_DONE)
-		admin_put_text(o, "waits", why);
-	voters = json_array();
+		FIELD_SET(out, waits, arena_text(call->arena, why));
 	FOR_EACH_HINT(members, e)
 		if (e->vote)
-			(void)json_array_append_new(voters, json_integer(e->id));
-	(void)json_object_set_new(o, "voters", voters);
-	return o;
+			numbers_append(call->arena, &out->voters, e->id);
+	return true;
 }

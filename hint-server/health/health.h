@@ -4,6 +4,8 @@
 #pragma once
 
 #include "common/admin/status/problems.h"
+#include "common/admin/verbs/catalog.h"
+#include "common/admin/verbs/policy.h"
 #include "hint-server/quorum/jobs/server_state.h"
 #include "hint-server/quorum/state.h"
 
@@ -71,11 +73,10 @@ void safety_judge_verdict(struct hint *h, struct cluster_status *status);
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
  * mem_free(). NULL: nothing. */
 char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
-json_t *policy_json(struct hint *h, struct catalog_policy policy); /* as the status and the verbs show it */
-extern const char *const policy_time_key[POLICY_TIMES];
+struct cluster_policy policy_describe(struct hint *h, struct arena *a, struct catalog_policy policy);
 
 /* --- health_restore.c --- */
-json_t *restored_json(struct hint *h); /* the status' "restore" */
+struct restore_state restored_describe(struct hint *h, struct arena *a); /* the status' "restore" */
 /* Adds "restore" to the status of a catalog that was restored, and what is left to do as problems. */
 void restored_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
 /* True if restored_judge() says that this core server has to return, or be replaced under its id. */

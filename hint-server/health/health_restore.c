@@ -1,5 +1,4 @@
 /* What is left to do in a catalog that was restored (catalog/restore.h). */
-#include "common/server/admin.h"
 #include "hint-server/health/health.h"
 
 static bool is_awaited(const struct catalog_server *s)
@@ -30,25 +29,23 @@ bool restored_needs(struct hint *h, server_id_t id)
 	return second && __builtin_popcountll(sites) >= REPLICAS;
 }
 
-json_t *restored_json(struct hint *h)
+struct restore_state restored_describe(struct hint *h, struct arena *a)
 {
 	const struct catalog_restored r = catalog_restored(h->catalog);
-	json_t *o = json_object(), *absent = json_array();
+	struct restore_state out = {.open = r.open,
+	                            .server = r.server,
+	                            .at_ms = r.wall / NSEC_MSEC,
+	                            .source_ms = r.source_wall / NSEC_MSEC,
+	                            .reported = r.reported};
 	struct catalog_server s = {0};
 	struct catalog_stats stats;
 
 	catalog_get_stats(h->catalog, &stats);
+	out.incarnation = stats.incarnation;
 	while (catalog_server_next(h->catalog, s.id, &s))
 		if (is_awaited(&s))
-			(void)json_array_append_new(absent, json_integer(s.id));
-	admin_put_bool(o, "open", r.open);
-	admin_put(o, "incarnation", stats.incarnation);
-	admin_put(o, "server", r.server);
-	admin_put(o, "at_ms", r.wall / NSEC_MSEC);
-	admin_put(o, "source_ms", r.source_wall / NSEC_MSEC);
-	admin_put(o, "reported", r.reported);
-	(void)json_object_set_new(o, "absent", absent);
-	return o;
+			numbers_append(a, &out.absent, s.id);
+	return out;
 }
 
 static void judge_damaged(struct hint *h, struct cluster_status *status, unsigned files_max)
@@ -69,7 +66,7 @@ void restored_judge(struct hint *h, struct cluster_status *status, unsigned file
 
 	if (!r.server)
 		return;
-	(void)json_object_set_new(status->other, "restore", restored_json(h));
+	FIELD_SET(status, restore, restored_describe(h, status->arena));
 	if (r.open)
 		PROBLEM_ADD(status, RESTORE_OPEN, .n = r.server);
 	while (catalog_server_next(h->catalog, s.id, &s))

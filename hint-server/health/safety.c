@@ -1,7 +1,6 @@
 /* What the cluster's shape is worth, in words: what the next failure would cost, which files depend on one
  * site, and which are not yet as safe as new ones. */
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "hint-server/health/health.h"
 
 static const char *describe(struct map_safety n, bool go_on)
@@ -135,26 +134,25 @@ void safety_judge_verdict(struct hint *h, struct cluster_status *status)
 
 /* --- the policy --- */
 
-const char *const policy_time_key[POLICY_TIMES] = {
-	[POLICY_SCRUB_EVERY] = "scrub_every_s",
-	[POLICY_REBUILD_AFTER] = "rebuild_after_s",
-	[POLICY_TRASH] = "trash_s",
-};
-
-json_t *policy_json(struct hint *h, struct catalog_policy policy)
+struct cluster_policy policy_describe(struct hint *h, struct arena *a, struct catalog_policy policy)
 {
 	uint16_t two[2];
 	const bool applies = catalog_two_sites(h->catalog, two);
-	json_t *o = json_object();
+	struct cluster_policy out = {
+		.alone = policy.go_on ? ALONE_POLICY_GO_ON : ALONE_POLICY_WAIT,
+		.prefer = arena_text(a,
+	                             hint_site_name(h, applies ? two[policy.prefer == two[1]] : policy.prefer)),
+		.verdict = arena_text(a, hint_site_name(h, policy.verdict)),
+		.applies = applies,
+		.compression = policy.compress ? COMPRESSION_POLICY_ON : COMPRESSION_POLICY_OFF,
+	};
 
-	admin_put_text(o, "alone", policy.go_on ? "go-on" : "wait");
-	admin_put_text(o, "prefer", hint_site_name(h, applies ? two[policy.prefer == two[1]] : policy.prefer));
-	admin_put_text(o, "verdict", hint_site_name(h, policy.verdict));
-	admin_put_bool(o, "applies", applies);
-	admin_put_text(o, "compression", policy.compress ? "on" : "off");
-	for (unsigned i = 0; i < POLICY_TIMES && catalog_level(h->catalog) >= LEVEL_POLICY_TIMES; i++)
-		admin_put(o, policy_time_key[i], policy.time[i].seconds);
-	return o;
+	if (catalog_level(h->catalog) >= LEVEL_POLICY_TIMES) {
+		FIELD_SET(&out, scrub_every_s, policy.time[POLICY_SCRUB_EVERY].seconds);
+		FIELD_SET(&out, rebuild_after_s, policy.time[POLICY_REBUILD_AFTER].seconds);
+		FIELD_SET(&out, trash_s, policy.time[POLICY_TRASH].seconds);
+	}
+	return out;
 }
 
 /* --- the sum --- */
@@ -217,7 +215,6 @@ static char *sum_up(struct hint *h, struct map_safety n, const struct status_pro
 void safety_judge(struct hint *h, struct cluster_status *status)
 {
 	const struct map_safety n = map_safety(catalog_map(h->catalog));
-	json_t *o = json_object();
 	char *text;
 
 	FIELD_SET(status, files_alone, judge_sites_alone(h, status));
@@ -232,9 +229,5 @@ void safety_judge(struct hint *h, struct cluster_status *status)
 	FIELD_SET(status, copies, n.copies);
 	FIELD_SET(status, machines, n.machines);
 	FIELD_SET(status, sites, n.sites);
-	FIELD_SET(status, alone_policy,
-	           catalog_policy(h->catalog).go_on ? ALONE_POLICY_GO_ON : ALONE_POLICY_WAIT);
-	STATUS_SET_TEXT(status, status, verdict, hint_site_name(h, catalog_policy(h->catalog).verdict));
-	(void)json_object_set_new(o, "policy", policy_json(h, catalog_policy(h->catalog)));
-	(void)json_object_set_new(status->other, "safety", o);
+	FIELD_SET(status, policy, policy_describe(h, status->arena, catalog_policy(h->catalog)));
 }

@@ -77,13 +77,10 @@ bool hint_has_vote(const struct hint *h, server_id_t id);
 void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven);
 void hint_found_trust(struct hint *h, const struct trust *t); /* enters it into a catalog that never had one */
 void hint_end_revoked(struct hint *h); /* ends the sessions of revoked servers, once they have lapsed */
-/* A machine without a certificate shows a token (admin/join.c). It asks again until it gets a new object with
- *   "error": a sentence, or
- *   "admin": the id that the catalog has for its key, "number": see catalog/tokens.h, "sites": [{"id", "name",
- *   "prefixes"}], "hints": [{"id", "addr", "vote", "site"}], "machines": {name: true}.
- * Any other answer means: not yet. It may have "ask", the leader's address. */
+/* A machine without a certificate shows a token (admin/join.c). The caller signs for one that is welcome. */
+struct arena;
 struct join_request;
-json_t *hint_join(struct hint *h, const struct join_request *r);
+struct join_answer hint_join(struct hint *h, struct arena *a, const struct join_request *r);
 void hint_age_tokens(struct hint *h); /* to be called now and then */
 /* True if this directory has the server's id. */
 bool hint_owns(struct hint *h, server_id_t server, uint64_t identity);

@@ -6,16 +6,16 @@
 
 char *problem_cert_lack(const struct status_cert *cert)
 {
-	if (!cert->answers)
+	if (!cert->has.tls)
 		return NULL;
-	if (cert->has.failure)
-		return mem_printf("cannot keep its certificate: %s", cert->failure);
-	if (cert->state != CERT_STATE_VALID || cert->generation_in_use != cert->generation)
+	if (cert->tls.has.failure)
+		return mem_printf("cannot keep its certificate: %s", cert->tls.failure);
+	if (cert->state != CERT_STATE_VALID || cert->tls.generation != cert->generation)
 		return mem_printf("has not got its certificate yet: it has to reach the leader, and a hint "
 		                  "server with the CA's key");
-	if (cert->clear + cert->outdated > 0)
+	if (cert->tls.clear + cert->tls.outdated > 0)
 		return mem_printf("still has connections in the clear, or with an earlier certificate");
-	if (cert->vote && !cert->ca_key)
+	if (cert->vote && !cert->tls.ca_key)
 		return mem_printf("has not got the CA's key yet");
 	return NULL;
 }

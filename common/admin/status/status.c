@@ -144,13 +144,3 @@ json_t *servers_to_json(const struct server_list *servers)
 		(void)json_array_append_new(array, TO_JSON(status_server, s));
 	return array;
 }
-
-struct status_cert cert_from_json(struct arena *a, const json_t *row)
-{
-	struct status_cert cert;
-
-	FROM_JSON(status_cert, a, row, &cert);
-	cert.in_status = json_object_get(row, "server");
-	cert.answers = json_object_get(row, "tls");
-	return cert;
-}

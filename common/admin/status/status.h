@@ -7,6 +7,8 @@
 #include "common/admin/status/names.h"
 #include "common/admin/status/snapshots.h"
 #include "common/admin/status/table.h"
+#include "common/admin/verbs/catalog.h"
+#include "common/admin/verbs/policy.h"
 #include "common/admin/verbs/stats.h"
 
 #define HEALTH_WELL "healthy"
@@ -106,19 +108,17 @@ SCHEMA(status_durability, STATUS_DURABILITY_FIELDS);
 /* A certificate in the catalog, beside what is known of its server. */
 #define STATUS_CERT_FIELDS(X) \
 	X(ID, id) \
-	X(TEXT, kind) \
+	X(TEXT, kind, DEFAULTED) \
 	X(ENUM(cert_state), state) \
 	X(NUMBER, generation, OPTIONAL) \
-	X(LOCAL(bool), in_status) \
-	X(ENUM(server_state), server, OPTIONAL) \
+	X(NUMBER, project, OPTIONAL) \
+	X(NUMBER, issued, OPTIONAL) \
+	X(TEXT, machine, OPTIONAL) \
+	X(TEXT, key, OPTIONAL) \
+	X(TEXT, server, OPTIONAL, DOC("the state of its server")) \
+	X(LOCAL(enum server_state), server_state) \
 	X(FLAG, vote, OPTIONAL) \
-	X(LOCAL(bool), answers) \
-	X(NUMBER, generation_in_use, JSON_KEY("tls.generation"), OPTIONAL) \
-	X(NUMBER, stored_version, JSON_KEY("tls.stored_version"), OPTIONAL) /* of the trust */ \
-	X(NUMBER, clear, JSON_KEY("tls.clear"), OPTIONAL)       /* connections */ \
-	X(NUMBER, outdated, JSON_KEY("tls.outdated"), OPTIONAL) /* those with an earlier certificate */ \
-	X(FLAG, ca_key, JSON_KEY("tls.ca_key"), OPTIONAL) \
-	X(TEXT, failure, JSON_KEY("tls.failure"), OPTIONAL)
+	X(OBJECT(stats_tls), tls, OPTIONAL, DOC("if the server replies"))
 SCHEMA(status_cert, STATUS_CERT_FIELDS);
 
 #define STATUS_SITE_FIELDS(X) X(ID, id) X(TEXT, name)
@@ -219,8 +219,9 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	  DOC("the number of files that depend on each site")) \
 	X(MAP(site_project), narrow_projects, JSON_KEY("safety.narrow_projects"), OPTIONAL, \
 	  DOC("for each site, a project that uses it and has fewer sites than a new file")) \
-	X(ENUM(alone_policy), alone_policy, JSON_KEY("safety.policy.alone"), OPTIONAL) \
-	X(TEXT, verdict, JSON_KEY("safety.policy.verdict"), OPTIONAL) \
+	X(OBJECT(cluster_policy), policy, JSON_KEY("safety.policy"), OPTIONAL, ISOLATED) \
+	X(OBJECT(restore_state), restore, OPTIONAL, ISOLATED, DOC("if there ever was one")) \
+	X(TEXT, tls, OPTIONAL, DOC("off, offered or demanded")) \
 	X(OBJECT(status_snapshots), snapshots, OPTIONAL, ISOLATED, DOC("from level 27 on")) \
 	X(OBJECT(status_guest_backups), guest_backups, OPTIONAL, ISOLATED, DOC("if there is a nightly job")) \
 	X(NUMBER, trash_keep_s, JSON_KEY("trash.keep_s"), OPTIONAL, DOC("from level 28 on; 0 if it is off")) \
@@ -269,7 +270,6 @@ bool problem_is_stall(const struct status_problem *p); /* of a repair or move; a
 json_t *status_section(const struct cluster_status *status, const char *key);
 void status_take(struct cluster_status *status, const char *key, json_t *value);
 json_t *servers_to_json(const struct server_list *servers);
-struct status_cert cert_from_json(struct arena *a, const json_t *row);
 #define drill_phase_of(o) drill_phase_named(json_string_value(json_object_get(o, "phase")))
 #define drill_result_of(o) drill_result_named(json_string_value(json_object_get(o, "result")))
 

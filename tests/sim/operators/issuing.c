@@ -42,27 +42,30 @@ static void enrol(struct node *leader, const struct node *n, const uint8_t key[T
 
 static void order(struct node *leader, const struct node *n, const struct join_request *r)
 {
-	static json_t *(*const verbs[])(void *, const json_t *, enum status *) = {
-		certs_run_mode, certs_run_mode, certs_run_issue, certs_run_renew, certs_run_revoke,
-		join_run_invite, join_run_invite, join_run_invite,
-	};
 	struct cluster *c = leader->c;
-	const unsigned verb = draw(c, ARRAY_LEN(verbs)), valid_ms = 1 + draw(c, 3000);
-	json_t *args = json_object();
-	enum status status = STATUS_OK;
+	const unsigned verb = draw(c, 8), valid_ms = 1 + draw(c, 3000);
+	const struct span key = {r->key, sizeof(r->key)};
+	const struct cert_request issue = {
+		.id = n->id, .kind = n->kind, .machine = r->machine, .has.machine = true, .key = key};
+	const struct invite_request invite = {.valid_ms = valid_ms, .hash = {r->hash, sizeof(r->hash)}};
+	struct cert_mode_request mode = {.ca = key};
+	struct cert_id id = {.id = n->id};
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.ctx = leader->hint, .arena = &arena};
 	struct catalog_tls tls;
 
 	catalog_tls(hint_catalog(leader->hint), &tls);
-	admin_put(args, "mode", tls.mode != TLS_OFFERED ? TLS_OFFERED : draw(c, 4) ? TLS_DEMANDED : TLS_OFF);
-	admin_put_hex(args, "ca", r->key, sizeof(r->key));
-	admin_put_hex(args, "key", r->key, sizeof(r->key));
-	admin_put_hex(args, "hash", r->hash, sizeof(r->hash));
-	admin_put(args, "id", n->id);
-	admin_put(args, "kind", n->kind);
-	admin_put(args, "valid_ms", valid_ms);
-	admin_put_text(args, "machine", r->machine);
-	json_decref(verbs[verb](leader->hint, args, &status));
-	json_decref(args);
+	mode.mode = tls.mode != TLS_OFFERED ? TLS_OFFERED : draw(c, 4) ? TLS_DEMANDED : TLS_OFF;
+	if (verb < 2)
+		certs_run_mode(&call, &mode, &(struct no_fields){0});
+	else if (verb == 2)
+		certs_run_issue(&call, &issue, &id);
+	else if (verb == 3)
+		certs_run_renew(&call, &id, &(struct change_reply){0});
+	else if (verb == 4)
+		certs_run_revoke(&call, &id, &(struct change_reply){0});
+	else
+		join_run_invite(&call, &invite, &(struct invite_reply){0});
 }
 
 void issuing_step(struct node *leader)
@@ -70,6 +73,7 @@ void issuing_step(struct node *leader)
 	struct cluster *c = leader->c;
 	const struct node *n = &c->node[draw(c, c->nodes)];
 	struct join_request r = {.machine = "joiner"};
+	LOCAL_ARENA(arena);
 
 	if (c->shape.seed % 2)
 		return;
@@ -78,7 +82,7 @@ void issuing_step(struct node *leader)
 	issuing_report_keys(leader);
 	order(leader, n, &r);
 	enrol(leader, n, r.key);
-	json_decref(hint_join(leader->hint, &r));
+	(void)hint_join(leader->hint, &arena, &r);
 	hint_age_tokens(leader->hint);
 	node_after(leader);
 }
