@@ -1,6 +1,7 @@
 /* What `distcloud` may ask a core server. The verbs are declared in common/admin/verbs. */
 #include "core-server/core.h"
 
+#include "common/admin/verbs/drills.h"
 #include "common/admin/verbs/server_files.h"
 #include "common/admin/verbs/stats.h"
 #include "common/base/clock.h"
@@ -219,6 +220,6 @@ const struct admin_handler core_verbs[CORE_VERBS] = {
 	ADMIN_HANDLER(core_file, run_file),
 	ADMIN_HANDLER(inventory, run_inventory),
 	ADMIN_HANDLER(scrub_stop, run_scrub_stop),
-	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
+	ADMIN_HANDLER(drill_wake, server_run_drill_wake),
 	ADMIN_HANDLER(grow, run_grow),
 };

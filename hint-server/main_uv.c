@@ -1,4 +1,5 @@
 /* distcloud-hint: command line and start. */
+#include "common/admin/verbs/drills.h"
 #include "hint-server/hint_server.h"
 
 #include "common/admin/verbs/stats.h"
@@ -25,7 +26,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(overview, hint_server_run_overview),
 	ADMIN_HANDLER(ca_new, authority_run_new),
 	ADMIN_HANDLER(ca_sign, authority_run_sign),
-	UNTYPED_HANDLER("drill-wake", server_run_drill_wake, LEVEL_DRILLS),
+	ADMIN_HANDLER(drill_wake, server_run_drill_wake),
 	ADMIN_HANDLER(backup, backup_run),
 	ADMIN_HANDLER(incidents, hint_server_run_incidents),
 };

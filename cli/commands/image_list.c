@@ -1,54 +1,47 @@
 /* image list: the leader's pages of files, chosen, sorted and added up. */
 #include "cli/commands/commands.h"
 #include "cli/mount/path.h"
+#include "cli/rpc/call.h"
 #include "cli/rpc/machines.h"
 
+#include "common/admin/verbs/images.h"
 #include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 static const struct command_option option_machine = {.name = "machine", .has_value = true};
 static const struct command_option option_site = {.name = "site", .has_value = true};
 static const struct command_option option_sort = {.name = "sort", .has_value = true};
 
-static bool is_set(const json_t *o, const char *key)
-{
-	return json_is_true(json_object_get(o, key));
-}
+#define IMAGE_LISTING_FIELDS(X) \
+	X(NUMBER, own_bytes, DOC("the sum")) \
+	X(NUMBER, snapshot_bytes, DOC("the sum")) X(LIST(image_row), images)
+SCHEMA(image_listing, IMAGE_LISTING_FIELDS);
 
-static const char *path_of(const json_t *row)
+static const char *path_of(const struct image_row *row)
 {
-	return ctl_text(row, json_object_get(row, "path") ? "path" : "former_path");
+	return row->has.path ? row->path : row->former_path;
 }
 
 /* --- asking --- */
 
-static json_t *ask_all(struct ctl *c, const char *given, uint64_t *too_long)
+static bool ask_all(struct ctl *c, const char *given, struct image_row_list *rows, uint64_t *too_long)
 {
-	char *path = given ? ctl_datastore_path(given) : NULL;
-	json_t *args = path ? ctl_path_args(path) : json_object(), *rows = json_array();
-	bool more = true;
-	int rc = 0;
+	struct image_query query = {.path = given ? arena_take_text(ctl_arena(), ctl_datastore_path(given))
+	                                          : NULL};
+	struct image_page page;
 
-	while (more && rc == 0) {
-		json_t *page = NULL;
-
-		rc = ctl_ask_leader(c, "image-list", args, &page);
-		if (rc == -EREMOTEIO)
-			fail("%s: %s", given ? ctl_shown(given) : "image list", ctl_text(page, "error"));
-		json_array_extend(rows, json_object_get(page, "images"));
-		*too_long += ctl_number(page, "too_long");
-		more = json_object_set(args, "after", json_object_get(page, "next")) == 0;
-		json_decref(page);
-	}
-	json_decref(args);
-	mem_free(path);
-	if (rc == 0)
-		return rows;
-	json_decref(rows);
-	return NULL;
+	query.has.path = query.path != NULL;
+	do {
+		if (!CALL_LEADER_ABOUT(c, given ? ctl_shown(given) : "image list", image_list, &query, &page))
+			return false;
+		FOR_EACH_IN(row, &page.images)
+			LIST_APPEND(ctl_arena(), rows, row);
+		*too_long += page.too_long;
+		query.cookies = page.cookies;
+		query.ino = page.ino;
+	} while (page.has.cookies || page.has.ino);
+	return true;
 }
 
 /* --- choosing --- */
@@ -59,41 +52,36 @@ struct choice {
 	bool machine_known, site_known;
 };
 
-static bool is_on_machine(const struct choice *choice, const json_t *writer)
+static bool is_on_machine(const struct choice *choice, const struct image_user *writer)
 {
 	FOR_EACH_IN(machine, &choice->called)
-		if (servers_find(&machine->servers, ctl_number(writer, "server")))
+		if (servers_find(&machine->servers, writer->server))
 			return true;
 	/* A machine that was removed is in no status. */
-	return *ctl_text(writer, "machine") && strcasecmp(ctl_text(writer, "machine"), choice->machine) == 0;
+	return *writer->machine && strcasecmp(writer->machine, choice->machine) == 0;
 }
 
-static void keep_chosen(struct choice *choice, json_t *rows)
+static void keep_chosen(struct choice *choice, struct image_row_list *rows)
 {
-	json_t *all = json_copy(rows), *row;
-	size_t i;
+	const struct image_row_list all = *rows;
 
-	json_array_clear(rows);
-	json_array_foreach(all, i, row) {
-		const json_t *writer = json_object_get(row, "writer");
-		const bool on_machine = !choice->machine || is_on_machine(choice, writer);
-		const bool in_site = !choice->site || (writer && ctl_is(writer, "site", choice->site));
+	*rows = (struct image_row_list){0};
+	FOR_EACH_IN(row, &all) {
+		const bool on_machine = !choice->machine || is_on_machine(choice, &row->writer);
+		const bool in_site =
+			!choice->site || (row->has.writer && strcmp(row->writer.site, choice->site) == 0);
 
 		choice->machine_known |= on_machine;
 		choice->site_known |= in_site;
 		if (on_machine && in_site)
-			json_array_append(rows, row);
+			LIST_APPEND(ctl_arena(), rows, row);
 	}
-	json_decref(all);
 }
 
 static bool has_site(const struct cluster_status *status, const char *name)
 {
-	const json_t *site;
-	size_t i;
-
-	json_array_foreach(status_section(status, "sites"), i, site)
-		if (ctl_is(site, "name", name))
+	FOR_EACH_IN(site, &status->all_sites)
+		if (strcmp(site->name, name) == 0)
 			return true;
 	FOR_EACH_IN(s, &status->servers) /* a project's member gets no list of sites */
 		if (strcmp(s->site, name) == 0)
@@ -102,7 +90,7 @@ static bool has_site(const struct cluster_status *status, const char *name)
 }
 
 /* A mistyped name must not look like a host without guests. */
-static bool choose(struct ctl *c, json_t *rows)
+static bool choose(struct ctl *c, struct image_row_list *rows)
 {
 	struct choice choice = {ctl_value(c, &option_machine), ctl_value(c, &option_site), {0}, false, false};
 	struct cluster_status *status;
@@ -137,149 +125,124 @@ static int compare(uint64_t a, uint64_t b)
 	return (a > b) - (a < b);
 }
 
-static int by_path(const void *one, const void *other)
+static int by_inode(const void *one, const void *other)
 {
-	const json_t *a = *(json_t *const *)one, *b = *(json_t *const *)other;
-	int order = ctl_is(b, "state", "named") - ctl_is(a, "state", "named");
-
-	order = order ? order : strverscmp(path_of(a), path_of(b));
-	return order ? order : compare(ctl_number(a, "ino"), ctl_number(b, "ino"));
+	return compare(((const struct image_row *)one)->ino, ((const struct image_row *)other)->ino);
 }
 
-static uint64_t space_of(const json_t *row)
+static int by_path(const void *one, const void *other)
 {
-	return ctl_number(row, "own_bytes") + ctl_number(row, "snapshot_bytes");
+	const struct image_row *a = one, *b = other;
+	int order = (b->state == IMAGE_NAMED) - (a->state == IMAGE_NAMED);
+
+	order = order ? order : strverscmp(path_of(a), path_of(b));
+	return order ? order : by_inode(a, b);
 }
 
 static int by_space(const void *one, const void *other)
 {
-	const int order = compare(space_of(*(json_t *const *)other), space_of(*(json_t *const *)one));
+	const struct image_row *a = one, *b = other;
+	const int order = compare(b->own_bytes + b->snapshot_bytes, a->own_bytes + a->snapshot_bytes);
 
 	return order ? order : by_path(one, other);
 }
 
-static json_t *sorted(const json_t *rows, int (*order)(const void *, const void *))
-{
-	const size_t n = json_array_size(rows);
-	json_t **row = mem_new_array(n + 1, sizeof(json_t *)), *list = json_array();
-
-	for (size_t i = 0; i < n; i++)
-		row[i] = json_array_get(rows, i);
-	qsort(row, n, sizeof(json_t *), order);
-	for (size_t i = 0; i < n; i++)
-		json_array_append(list, row[i]);
-	mem_free(row);
-	return list;
-}
-
 /* A file with several names counts once. */
-static void add_sums(json_t *list)
+static void add_sums(struct image_listing *list)
 {
-	json_t *counted = json_object(), *row;
-	uint64_t own = 0, snapshots = 0;
-	size_t i;
+	uint64_t counted = 0;
 
-	json_array_foreach(json_object_get(list, "images"), i, row) {
-		const char *ino = cell_number(row, "ino");
-
-		if (json_object_get(counted, ino))
+	list_sort(&list->images, by_inode);
+	FOR_EACH_IN(row, &list->images) {
+		if (row->ino == counted)
 			continue;
-		json_object_set_new(counted, ino, json_true());
-		own += ctl_number(row, "own_bytes");
-		snapshots += ctl_number(row, "snapshot_bytes");
+		counted = row->ino;
+		list->own_bytes += row->own_bytes;
+		list->snapshot_bytes += row->snapshot_bytes;
 	}
-	admin_put(list, "own_bytes", own);
-	admin_put(list, "snapshot_bytes", snapshots);
-	json_decref(counted);
 }
 
 /* --- for people --- */
 
-static const char *cell_own(const json_t *row, const char *key)
+static const char *cell_own(const void *row)
 {
-	return cell_printf("%s%s", cell_size(row, key), is_set(row, "may_be_old") ? "*" : " ");
+	const struct image_row *r = row;
+
+	return cell_printf("%s%s", ctl_size_text(r->own_bytes), r->may_be_old ? "*" : " ");
 }
 
-static const char *cell_schedules(const json_t *row, const char *key)
+static const char *cell_schedules(const void *row)
 {
-	const char *text = "-";
-	const json_t *s;
-	size_t i;
+	const char *text = NULL;
 
-	json_array_foreach(json_object_get(row, key), i, s) {
-		const bool ok = ctl_is(s, "state", "ok");
+	FOR_EACH_IN(s, &((const struct image_row *)row)->schedules) {
+		const bool ok = strcmp(s->state, "ok") == 0;
 
-		text = cell_printf("%s%s%s%s%s", i ? text : "", i ? "," : "", ctl_text(s, "every"),
-		                   ok ? "" : ":", ok ? "" : ctl_text(s, "state"));
+		text = cell_printf("%s%s%s%s%s", text ? text : "", text ? "," : "", s->every, ok ? "" : ":",
+		                   ok ? "" : s->state);
 	}
-	return text;
+	return text ? text : "-";
 }
 
-static const char *cell_machine(const json_t *row, const char *key)
+static const char *cell_machine(const void *row)
 {
-	const json_t *writer = json_object_get(row, key);
-	const char *name = ctl_text(writer, "machine");
+	const struct image_row *r = row;
+	const char *name =
+		*r->writer.machine ? r->writer.machine : cell_printf("server %" PRIu32, r->writer.server);
 
-	if (!writer)
-		return "-";
-	name = *name ? name : cell_printf("server %" PRIu64, ctl_number(writer, "server"));
-	return cell_printf("%s%s", name, json_is_true(json_object_get(writer, "up")) ? "" : " (down)");
+	return r->has.writer ? cell_printf("%s%s", name, r->writer.up ? "" : " (down)") : "-";
 }
 
-static const char *cell_image(const json_t *row, const char *key UNUSED)
+static const char *cell_image(const void *row)
 {
-	const char *name = path_of(row), *user = ctl_text(row, "needed_by");
+	const struct image_row *r = row;
+	const char *name = *path_of(r) ? path_of(r) : cell_printf("inode %" PRIu64, r->ino);
 
-	name = *name ? name : cell_printf("inode %" PRIu64, ctl_number(row, "ino"));
-	if (ctl_is(row, "state", "trash"))
+	if (r->state == IMAGE_IN_TRASH)
 		return cell_printf("%s (in the trash)", name);
-	if (ctl_is(row, "state", "open"))
+	if (r->state == IMAGE_OPEN)
 		return cell_printf("%s (deleted, but open)", name);
-	if (ctl_is(row, "state", "deleted"))
-		return cell_printf("%s (deleted, kept for %s)", name, *user ? user : "snapshots or clones");
-	return cell_printf("%s%s", name, is_set(row, "damaged") ? " (damaged)" : "");
+	if (r->state == IMAGE_DELETED)
+		return cell_printf("%s (deleted, kept for %s)", name,
+		                   *r->needed_by ? r->needed_by : "snapshots or clones");
+	return cell_printf("%s%s", name, r->damaged ? " (damaged)" : "");
 }
 
-static const char *cell_origin(const json_t *row, const char *key)
+static const char *cell_origin(const void *row)
 {
-	const json_t *origin = json_object_get(row, key);
-	const char *name = ctl_text(origin, "path");
+	const struct image_row *r = row;
+	const char *name = *r->origin.path ? r->origin.path : cell_printf("inode %" PRIu64, r->origin.ino);
 
-	if (!origin)
-		return "-";
-	name = *name ? name : cell_printf("inode %" PRIu64, ctl_number(origin, "ino"));
-	return cell_printf("%s%s", name, is_set(origin, "deleted") ? " (deleted)" : "");
+	return r->has.origin ? cell_printf("%s%s", name, r->origin.deleted ? " (deleted)" : "") : "-";
 }
 
-static const struct column columns[] = {
-	{"SIZE", 10, 1, cell_size, "size"},
-	{"OWN ", 11, 1, cell_own, "own_bytes"},
-	{"SNAPSHOTS", 9, 1, cell_number, "snapshots"},
-	{"THEY HOLD", 10, 2, cell_size, "snapshot_bytes"},
-	{"DURABILITY", -10, 1, ctl_text, "durability"},
-	{"SCHEDULE", -9, 1, cell_schedules, "schedules"},
-	{"MACHINE", -12, 1, cell_machine, "writer"},
-	{"HELD", -6, 1, ctl_text, "held"},
-	{"ORIGIN", -6, 2, cell_origin, "origin"},
-	{"IMAGE", 0, 0, cell_image, "path"},
+static const struct table_column columns[] = {
+	{"SIZE", 10, 1, CELL_SIZE(image_row, size)},
+	{"OWN ", 11, 1, .cell = cell_own},
+	{"SNAPSHOTS", 9, 1, CELL(image_row, snapshots)},
+	{"THEY HOLD", 10, 2, CELL_SIZE(image_row, snapshot_bytes)},
+	{"DURABILITY", -10, 1, CELL(image_row, durability), .grows = true},
+	{"SCHEDULE", -9, 1, .cell = cell_schedules, .grows = true},
+	{"MACHINE", -12, 1, .cell = cell_machine, .grows = true},
+	{"HELD", -6, 1, CELL(image_row, held), .grows = true},
+	{"ORIGIN", -6, 2, .cell = cell_origin, .grows = true},
+	{"IMAGE", 0, 0, .cell = cell_image},
 	{0},
 };
 
-static void print_list(const json_t *list)
+static void print_list(const struct image_listing *list)
 {
-	const json_t *rows = json_object_get(list, "images"), *row;
 	bool old = false;
-	size_t i;
 
-	if (json_array_size(rows) == 0) {
+	if (list->images.n == 0) {
 		puts("no images");
 		return;
 	}
-	table_print_fitted(columns, rows);
-	json_array_foreach(rows, i, row)
-		old |= is_set(row, "may_be_old");
-	printf("\ntogether %s, and %s more for snapshots and clones\n", cell_size(list, "own_bytes"),
-	       cell_size(list, "snapshot_bytes"));
+	table_print_list(columns, &list->images);
+	FOR_EACH_IN(row, &list->images)
+		old |= row->may_be_old;
+	printf("\ntogether %s, and %s more for snapshots and clones\n", ctl_size_text(list->own_bytes),
+	       ctl_size_text(list->snapshot_bytes));
 	if (old)
 		puts("* its host may have written more since its last close or snapshot");
 }
@@ -287,27 +250,21 @@ static void print_list(const json_t *list)
 static enum ctl_exit run(struct ctl *c, const char *given)
 {
 	const char *order = ctl_value(c, &option_sort);
-	uint64_t too_long = 0;
-	json_t *rows = ask_all(c, given, &too_long), *list;
+	struct image_listing list = {0};
 	enum ctl_exit code = CTL_OK;
+	uint64_t too_long = 0;
 
-	if (!rows || !choose(c, rows)) {
-		json_decref(rows);
+	if (!ask_all(c, given, &list.images, &too_long) || !choose(c, &list.images))
 		return CTL_FAILED;
-	}
-	list = json_pack("{s:o}", "images",
-	                 sorted(rows, order && strcmp(order, "space") == 0 ? by_space : by_path));
-	add_sums(list);
+	add_sums(&list);
+	list_sort(&list.images, order && strcmp(order, "space") == 0 ? by_space : by_path);
 	if (c->json)
-		code = ctl_print_json(list);
+		code = PRINT_JSON(image_listing, &list);
 	else
-		print_list(list);
+		print_list(&list);
 	if (too_long)
-		ctl_warn("warning: paths of over 4095 bytes are left out, with all below them: "
-		         "%" PRIu64,
+		ctl_warn("warning: paths of over 4095 bytes are left out, with all below them: %" PRIu64,
 		         too_long);
-	json_decref(list);
-	json_decref(rows);
 	return code;
 }
 
@@ -336,5 +293,6 @@ const struct command command_image_list = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_machine, &option_site, &option_sort),
 	.check = check,
+	.results = RESULT(image_listing),
 	.run = run,
 };

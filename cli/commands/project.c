@@ -1,8 +1,8 @@
 /* project create, set, remove, list and show. */
 #include "cli/commands/project.h"
 
+#include "cli/rpc/call.h"
 #include "common/base/clock.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,10 +19,15 @@ static const struct command_option option_sites = {.name = "sites", .has_value =
 static const struct command_option option_nfs = {.name = "nfs", .has_value = true};
 static const struct command_option option_delete_files = {.name = "delete-files"};
 
+#define PROJECT_LISTING_FIELDS(X) X(LIST(project_summary), projects, BARE)
+SCHEMA(project_listing, PROJECT_LISTING_FIELDS);
+#define PROJECT_REMOVAL_FIELDS(X) X(TEXT, name) X(FLAG, removed)
+SCHEMA(project_removal, PROJECT_REMOVAL_FIELDS);
+
 /* --- settings --- */
 
-/* "2T", "2TiB" or "none". `thousand`: what K stands for. NULL: it is none of these. */
-static json_t *amount(const char *text, uint64_t thousand)
+/* "2T", "2TiB" or "none". `thousand`: what K stands for. False: it is none of these. */
+static bool amount(const char *text, uint64_t thousand, uint64_t *out)
 {
 	static const char units[] = "KMGTP";
 	const char *unit;
@@ -30,121 +35,99 @@ static json_t *amount(const char *text, uint64_t thousand)
 	char *end;
 
 	if (strcmp(text, "none") == 0)
-		return json_integer(0);
+		return true;
 	if (text[0] < '0' || text[0] > '9')
-		return NULL;
+		return false;
 	n = strtoull(text, &end, 10);
 	unit = *end ? strchr(units, *end == 'k' ? 'K' : *end) : NULL;
 	for (const char *u = units; unit && u <= unit; u++)
 		n = n > AMOUNT_MAX / thousand ? UINT64_MAX : n * thousand;
 	end += unit != NULL;
 	if (n == 0 || n > AMOUNT_MAX || (*end && (!unit || thousand != 1024 || strcmp(end, "iB") != 0)))
-		return NULL;
-	return json_integer((json_int_t)n);
+		return false;
+	*out = n;
+	return true;
 }
 
 /* Words between commas; `nothing` stands for an empty list. */
-static json_t *words(const char *text, const char *nothing)
+static bool words(const char *text, const char *nothing, struct text_list *out)
 {
-	json_t *list = json_array();
+	char *rest = strcmp(text, nothing) == 0 ? NULL : arena_text(ctl_arena(), text);
 
-	for (size_t len; strcmp(text, nothing) != 0 || json_array_size(list) > 0; text += len + 1) {
-		len = strcspn(text, ",");
-		if (len == 0 || json_array_append_new(list, json_stringn(text, len)) < 0) {
-			json_decref(list);
-			return NULL;
-		}
-		if (!text[len])
-			break;
-	}
-	return list;
+	while (rest)
+		LIST_APPEND(ctl_arena(), out, strsep(&rest, ","));
+	return !texts_have(out, "") && arena_take_json(ctl_arena(), json_string(text)); /* it is UTF-8 */
 }
 
-static bool add_settings(const struct ctl *c, json_t *args)
+static bool add_settings(const struct ctl *c, struct project_order *o)
 {
-	static const struct {
+	const struct {
 		const struct command_option *option;
-		const char *key;
+		void *value;
+		bool *given;
 		uint64_t thousand;   /* 0: it is a list, */
 		const char *nothing; /* ... and this is the word for none */
 		const char *example;
 	} rows[] = {
-		{&option_quota, "quota_bytes", 1024, "none",
+		{&option_quota, &o->quota_bytes, &o->has.quota_bytes, 1024, "none",
 		 "a whole number with K, M, G, T or P, such as 500G or 2T"},
-		{&option_files, "files_max", 1000, "none", "a whole number such as 5000 or 1M"},
-		{&option_iops, "iops", 1000, "none", "a whole number such as 20000 or 20K"},
-		{&option_rate, "rate", 1024, "none", "whole bytes a second, with K, M or G, such as 500M"},
-		{&option_sites, "sites", 0, "all", "names such as osaka,nara,sapporo"},
-		{&option_nfs, "nfs", 0, "none", "networks such as 10.7.0.0/24,10.8.0.0/24"},
+		{&option_files, &o->files_max, &o->has.files_max, 1000, "none",
+		 "a whole number such as 5000 or 1M"},
+		{&option_iops, &o->iops, &o->has.iops, 1000, "none", "a whole number such as 20000 or 20K"},
+		{&option_rate, &o->rate, &o->has.rate, 1024, "none",
+		 "whole bytes a second, with K, M or G, such as 500M"},
+		{&option_sites, &o->sites, &o->has.sites, 0, "all", "names such as osaka,nara,sapporo"},
+		{&option_nfs, &o->nfs, &o->has.nfs, 0, "none", "networks such as 10.7.0.0/24,10.8.0.0/24"},
 	};
 
 	for (unsigned i = 0; i < ARRAY_LEN(rows); i++) {
 		const char *text = ctl_value(c, rows[i].option);
 
-		if (!text)
-			continue;
-		json_t *value = rows[i].thousand ? amount(text, rows[i].thousand)
-		                                 : words(text, rows[i].nothing);
-
-		if (json_object_set_new(args, rows[i].key, value) == 0)
-			continue;
-		return fail("--%s %s: use %s, or %s", rows[i].option->name, ctl_shown(text), rows[i].example,
-		            rows[i].nothing);
+		*rows[i].given = text != NULL;
+		if (text && !(rows[i].thousand ? amount(text, rows[i].thousand, rows[i].value)
+		                               : words(text, rows[i].nothing, rows[i].value)))
+			return fail("--%s %s: use %s, or %s", rows[i].option->name, ctl_shown(text),
+			            rows[i].example, rows[i].nothing);
 	}
 	return true;
 }
 
 /* --- asking --- */
 
-/* 0, or as ctl_ask_leader(). A refusal is told unless `quiet`. Takes over `args`. */
-static int ask_about(struct ctl *c, const char *verb, const char *name, json_t *args, bool quiet,
-                     json_t **reply)
-{
-	int rc;
-
-	*reply = NULL;
-	admin_put_text(args, "name", name);
-	rc = ctl_ask_leader(c, verb, args, reply);
-	json_decref(args);
-	if (rc == -EREMOTEIO && !quiet)
-		fail("project %s: %s", ctl_shown(name), ctl_text(*reply, "error"));
-	return rc;
-}
-
 static enum ctl_exit order(struct ctl *c, enum project_word what, const char *name)
 {
-	json_t *args = json_pack("{s:i, s:I}", "what", (int)what, "nonce", (json_int_t)(clock_wall() >> 1)),
-	       *reply;
-	int rc;
+	struct project_order request = {.what = what, .nonce = clock_wall() >> 1, .name = name};
+	const char *about = arena_printf(ctl_arena(), "project %s", ctl_shown(name));
 
-	if (!add_settings(c, args)) {
-		json_decref(args);
+	if (!add_settings(c, &request))
 		return CTL_USAGE;
-	}
-	rc = ask_about(c, "project", name, args, false, &reply);
-	json_decref(reply);
-	return rc == 0 ? CTL_OK : CTL_FAILED;
+	return CALL_LEADER_ABOUT(c, about, project_change, &request, &(struct no_fields){0}) ? CTL_OK
+	                                                                                     : CTL_FAILED;
 }
 
 static enum ctl_exit ctl_project_show(struct ctl *c, const char *name)
 {
-	enum ctl_exit code = CTL_OK;
-	json_t *project;
+	const char *about = arena_printf(ctl_arena(), "project %s", ctl_shown(name));
+	struct project_details project;
 
-	if (ask_about(c, "project-show", name, json_object(), false, &project) < 0)
-		code = CTL_FAILED;
-	else if (c->json)
-		code = ctl_print_json(project);
-	else
-		project_print(project);
-	json_decref(project);
-	return code;
+	if (!CALL_LEADER_ABOUT(c, about, project_show, &(struct project_query){.name = name}, &project))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(project_details, &project);
+	project_print(&project);
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_project_list(struct ctl *c, const char *unused UNUSED)
 {
-	return ctl_show(c, &(struct shown){"project-list", "project list", "projects", project_print_list},
-	                NULL);
+	struct project_list_reply reply;
+
+	if (!CALL_LEADER_ABOUT(c, "project list", project_list, NULL, &reply))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(project_listing, &(struct project_listing){.projects = reply.projects});
+	project_print_list(&reply.projects);
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_project_create(struct ctl *c, const char *name)
@@ -158,17 +141,11 @@ static enum ctl_exit ctl_project_create(struct ctl *c, const char *name)
 static void wait_for_members(struct ctl *c, const char *name)
 {
 	const nsec_t until = clock_boottime() + c->timeout;
+	struct project_details project;
 
-	for (;;) {
-		json_t *project;
-		const int rc = ask_about(c, "project-show", name, json_object(), true, &project);
-		const bool waits = rc == 0 && json_is_true(json_object_get(project, "old_sites_in_use"));
-
-		json_decref(project);
-		if (!waits || clock_boottime() > until)
-			return;
+	while (TRY_LEADER(c, project_show, &(struct project_query){.name = name}, &project, NULL) == 0 &&
+	       project.old_sites_in_use && clock_boottime() <= until)
 		ask_pause(c->ask, ASK_EVERY);
-	}
 }
 
 static enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
@@ -193,13 +170,13 @@ static enum ctl_exit wait_until_gone(struct ctl *c, const char *name)
 	nsec_t until = 0;
 
 	for (;;) {
-		json_t *project;
-		const int rc = ask_about(c, "project-show", name, json_object(), true, &project);
-		const bool goes = json_is_true(json_object_get(project, "removing"));
-		const uint64_t files = ctl_number(project, "files");
+		CTL_ARENA_SCOPE;
+		struct project_details project;
+		const int rc =
+			TRY_LEADER(c, project_show, &(struct project_query){.name = name}, &project, NULL);
+		const uint64_t files = project.summary.files;
 
-		json_decref(project);
-		if (!goes)
+		if (!project.summary.removing)
 			return rc == 0 || rc == -EREMOTEIO ? CTL_OK : CTL_FAILED;
 		if (files < least)
 			until = clock_boottime() + c->timeout;
@@ -215,16 +192,15 @@ static enum ctl_exit wait_until_gone(struct ctl *c, const char *name)
 static enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
 {
 	enum ctl_exit code = order(c, ctl_has(c, &option_delete_files) ? PROJECT_PURGE : PROJECT_REMOVE, name);
-	json_t *o;
+	struct project_removal removal = {.name = name};
 
 	if (code != CTL_OK || (code = wait_until_gone(c, name)) == CTL_FAILED)
 		return code;
-	o = json_pack("{s:o, s:b}", "name", admin_text(name), "removed", code == CTL_OK);
-	if (c->json && ctl_print_json(o) != CTL_OK)
+	removal.removed = code == CTL_OK;
+	if (c->json && PRINT_JSON(project_removal, &removal) != CTL_OK)
 		code = CTL_FAILED;
 	else if (!c->json && code == CTL_OK)
 		printf("project %s is removed; its space comes back in the background\n", ctl_shown(name));
-	json_decref(o);
 	return code;
 }
 
@@ -252,6 +228,7 @@ const struct command command_project_create = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(SETTINGS),
+	.results = RESULT(project_details),
 	.run = ctl_project_create,
 };
 
@@ -268,6 +245,7 @@ const struct command command_project_set = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(SETTINGS),
+	.results = RESULT(project_details),
 	.run = ctl_project_set,
 };
 
@@ -276,6 +254,7 @@ const struct command command_project_list = {
 	.summary = "the projects, and what they use",
 	.help = "usage: distcloud project list\n\n"
 	        "Lists the projects with their usage, throughput and sites.\n",
+	.results = RESULT(project_listing),
 	.run = ctl_project_list,
 };
 
@@ -290,6 +269,7 @@ const struct command command_project_show = {
 	.help = project_show_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.results = RESULT(project_details),
 	.run = ctl_project_show,
 };
 
@@ -306,5 +286,6 @@ const struct command command_project_remove = {
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_delete_files),
+	.results = RESULT(project_removal),
 	.run = ctl_project_remove,
 };

@@ -282,7 +282,7 @@ static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 
 	if (!status)
 		return CTL_FAILED;
-	if (status_section(status, "project"))
+	if (status->has.project)
 		return member_status(c, status);
 	ctl_complete_problems(c, status);
 	ctl_add_bad_pages(c, status, 0);

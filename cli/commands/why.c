@@ -488,7 +488,7 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 	r.waits = why_ask_all(c, status, which.path, &r.file);
 	add_places(status, &r);
 	/* A healthy cluster has no bad page, and a member may not ask for them. */
-	if (status->problems.n > 0 && !status_section(status, "project"))
+	if (status->problems.n > 0 && !status->has.project)
 		ctl_add_bad_pages(c, status, r.file.ino);
 	add_problems(status, &r);
 	code = say(&r, c->json);

@@ -2,46 +2,46 @@
 #include "cli/drills/private.h"
 
 #include "common/admin/limits.h"
-#include "common/server/admin.h"
 
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
-static void print_reports(const json_t *reports)
-{
-	const json_t *report;
-	size_t i;
-
-	if (json_array_size(reports) == 0)
-		puts("there has been no drill; distcloud drill schedule lets them run");
-	json_array_foreach(reports, i, report)
-		drill_print_report(report);
-}
+#define DRILL_LISTING_FIELDS(X) X(LIST(drill_report), reports, BARE)
+SCHEMA(drill_listing, DRILL_LISTING_FIELDS);
 
 static enum ctl_exit ctl_drill_reports(struct ctl *c, const char *unused UNUSED)
 {
-	return ctl_show(c, &(struct shown){"drill-reports", "drill reports", "reports", print_reports}, NULL);
+	struct drill_history history;
+
+	if (!CALL_LEADER_ABOUT(c, "drill reports", drill_reports, NULL, &history))
+		return CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(drill_listing, &(struct drill_listing){.reports = history.reports});
+	if (history.reports.n == 0)
+		puts("there has been no drill; distcloud drill schedule lets them run");
+	FOR_EACH_IN(report, &history.reports)
+		drill_write_report(stdout, report);
+	return CTL_OK;
 }
 
 static enum ctl_exit ctl_drill_stop(struct ctl *c, const char *unused UNUSED)
 {
 	char why[WHY_BYTES];
-	json_t *state = drill_step(c, NULL, 0, NULL, why);
-	const json_t *running = json_object_get(state, "running");
-	const bool by_hand = json_is_true(json_object_get(running, "by_hand"));
-	bool good = state || fail("%s; without a leader a fault ends by itself", why);
+	struct drill_state state;
+	bool good = drill_step(c, (struct drill_order){0}, &state, why) ||
+	            fail("%s; without a leader a fault ends by itself", why);
+	const bool running = state.has.running;
 
-	if (by_hand)
-		good = fail("that drill is made by hand: end it on %s", ctl_text(running, "host"));
-	else if (running && !drill_note(c, ctl_number(running, "id"),
-	                                json_pack("{s:s}", "why", "an administrator has stopped it")))
+	if (state.running.by_hand)
+		good = fail("that drill is made by hand: end it on %s", state.running.outline.host);
+	else if (running && !drill_note(c, (struct drill_order){.id = state.running.id,
+	                                                        .why = "an administrator has stopped it"}))
 		good = fail("the drill is not stopped, or has just ended; see distcloud status");
 	else if (good && c->json)
 		printf("{\"changed\": %s}\n", running ? "true" : "false");
 	else if (good)
 		puts(running ? "the drill is stopped: its servers come back now" : "no drill is running");
-	json_decref(state);
 	return good ? CTL_OK : CTL_FAILED;
 }
 
@@ -62,14 +62,12 @@ static bool is_taken(const char *why)
 static bool begin_by_hand(struct ctl *c, uint64_t id, char why[WHY_BYTES])
 {
 	char host[256] = "";
-	json_t *args, *state;
+	const struct running_drill drill = {.by_hand = true, .outline = {.what = "by hand", .host = host}};
+	struct drill_state state;
+	CTL_ARENA_SCOPE;
 
 	(void)gethostname(host, sizeof(host) - 1);
-	args = json_pack("{s:{s:b, s:s, s:o}}", "drill", "by_hand", true, "what", "by hand", "host",
-	                 admin_text(host));
-	state = drill_step(c, "begin", id, args, why);
-	json_decref(state);
-	return state != NULL;
+	return drill_step(c, (struct drill_order){DRILL_STEP_BEGIN, id, .drill = drill}, &state, why);
 }
 
 /* The place is lost when its lease runs out, and then taken again. False if another drill has had it. */
@@ -112,7 +110,7 @@ static enum ctl_exit ctl_drill_hold(struct ctl *c, const char *unused UNUSED)
 	fflush(stdout);
 	c->timeout = LEADER_WITHIN;
 	alone = keep_place(c, id);
-	json_decref(drill_step(c, "end", id, NULL, why));
+	(void)drill_step(c, (struct drill_order){DRILL_STEP_END, .id = id}, &(struct drill_state){0}, why);
 	return alone ? CTL_OK : CTL_DEGRADED;
 }
 
@@ -123,6 +121,7 @@ const struct command command_drill_reports = {
 	        "Lists the reports of the last 520 drills of distcloud drill now, the oldest first. The\n"
 	        "catalog keeps them.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(drill_listing),
 	.run = ctl_drill_reports,
 };
 
@@ -132,6 +131,7 @@ const struct command command_drill_stop = {
 	.help = "usage: distcloud drill stop\n\n"
 	        "Aborts the drill that is running, from any machine. The schedule stays.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(change_reply),
 	.run = ctl_drill_stop,
 };
 

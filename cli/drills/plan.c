@@ -2,7 +2,6 @@
 #include "cli/drills/private.h"
 
 #include "cli/rpc/machines.h"
-#include "common/server/admin.h"
 #include "common/wire/level.h"
 
 #include <unistd.h>
@@ -44,27 +43,30 @@ const char *settings_check(const struct ctl *c)
 	return stall && !ms_of(stall) ? "--stall takes a duration such as 500ms or 5s" : NULL;
 }
 
-json_t *settings_given(const struct ctl *c, const json_t *base)
+struct drill_settings settings_given(const struct ctl *c, const struct drill_settings *base)
 {
 	const char *site = ctl_value(c, &option_drill_site), *server = ctl_value(c, &option_server);
 	const char *fault = ctl_value(c, &option_fault), *length = ctl_value(c, &option_length);
 	const char *stall = ctl_value(c, &option_stall);
-	json_t *o = json_is_object(base) ? json_deep_copy(base)
-	                                 : json_pack("{s:s, s:i, s:i}", "fault", "pause", "length_ms",
-	                                             LENGTH_USUAL_MS, "stall_limit_ms", STALL_USUAL_MS);
+	struct drill_settings o = {.fault = "pause", .length_ms = LENGTH_USUAL_MS,
+	                           .stall_limit_ms = STALL_USUAL_MS};
 
-	if (site || server)
-		(void)json_object_del(o, site ? "server" : "site");
+	if (base)
+		o = *base;
+	if (site || server) {
+		FIELD_CLEAR(&o, site);
+		FIELD_CLEAR(&o, server);
+	}
 	if (site)
-		admin_put_text(o, "site", site);
+		FIELD_SET(&o, site, site);
 	if (server)
-		admin_put(o, "server", machine_parse_id(server));
+		FIELD_SET(&o, server, machine_parse_id(server));
 	if (fault)
-		admin_put_text(o, "fault", fault);
+		FIELD_SET(&o, fault, fault);
 	if (length)
-		admin_put(o, "length_ms", ms_of(length));
+		FIELD_SET(&o, length_ms, ms_of(length));
 	if (stall)
-		admin_put(o, "stall_limit_ms", ms_of(stall));
+		FIELD_SET(&o, stall_limit_ms, ms_of(stall));
 	return o;
 }
 
@@ -101,13 +103,12 @@ static bool is_upgraded(const struct cluster_status *status)
 
 static bool cluster_allows(const struct cluster_status *status, char why[WHY_BYTES])
 {
-	const json_t *running = json_object_get(status_section(status, "drill"), "running");
 	const uint64_t sites = status->sites;
 
 	if (!is_upgraded(status))
 		return fail_into(why, "an upgrade is not finished; distcloud upgrade says what to do next");
-	if (running)
-		return fail_into(why, "another drill is running, from %s", ctl_text(running, "host"));
+	if (status->drill.has.running)
+		return fail_into(why, "another drill is running, from %s", status->drill.running.outline.host);
 	if (sites < DATA_SITES)
 		return fail_into(why, "it needs three sites with data, and the cluster has %" PRIu64, sites);
 	if (!status->healthy)
@@ -193,30 +194,29 @@ bool drill_is_breakable(const struct status_server *server)
 	return server->kind != SERVER_ACCESS && state_is_in_service(server->state);
 }
 
-static bool choose_named(const json_t *settings, struct drill_plan *p)
+static bool choose_named(const struct drill_settings *settings, struct drill_plan *p)
 {
-	const char *site = ctl_text(settings, "site");
+	const char *site = settings->site;
 
 	FOR_EACH_IN(s, &p->status->servers)
 		if (drill_is_breakable(s) &&
-		    (json_object_get(settings, "site")
+		    (settings->has.site
 		             ? strcmp(s->site, ctl_shown(site)) == 0 || strcmp(s->site, site) == 0
-		             : s->id == ctl_number(settings, "server")))
+		             : s->id == settings->server))
 			LIST_APPEND(ctl_arena(), &p->targets, s);
 	if (p->targets.n > 0)
 		return targets_allow(p->status, &p->targets, p->why);
-	if (json_object_get(settings, "site"))
+	if (settings->has.site)
 		return fail_into(p->why, "no site %s has core or hint servers; see distcloud site list", site);
 	return fail_into(p->why, "%" PRIu64 " is no core or hint server in use; see distcloud server list",
-	                 ctl_number(settings, "server"));
+	                 settings->server);
 }
 
 /* The one that may be broken and comes next after the last drill's, by their ids. */
 static bool choose_next(struct drill_plan *p)
 {
-	const json_t *last = json_object_get(status_section(p->status, "drill"), "last");
-	const server_id_t after =
-		(server_id_t)json_integer_value(json_array_get(json_object_get(last, "targets"), 0));
+	const struct number_list *last = &p->status->drill.last.outline.targets;
+	const server_id_t after = last->n > 0 ? (server_id_t)last->at[0] : 0;
 	struct status_server *best = NULL;
 
 	FOR_EACH_IN(s, &p->status->servers) {
@@ -233,14 +233,14 @@ static bool choose_next(struct drill_plan *p)
 	return true;
 }
 
-static void describe(const json_t *settings, struct drill_plan *p)
+static void describe(const struct drill_settings *settings, struct drill_plan *p)
 {
 	const struct status_server *first = p->targets.n > 0 ? p->targets.at[0] : NULL;
-	const char *fault = ctl_text(settings, "fault");
+	const char *fault = settings->fault;
 	char what[WHY_BYTES];
 
-	if (json_object_get(settings, "site"))
-		fail_into(what, "%s of the core and hint servers in %s", fault, ctl_text(settings, "site"));
+	if (settings->has.site)
+		fail_into(what, "%s of the core and hint servers in %s", fault, settings->site);
 	else if (first)
 		fail_into(what, "%s of %s server %" PRIu32 "%s", fault, server_kind_text(first), first->id,
 		          ctl_server_place(first));
@@ -251,16 +251,11 @@ static void describe(const json_t *settings, struct drill_plan *p)
 
 /* --- the whole --- */
 
-void drill_plan_free(struct drill_plan *p)
-{
-	*p = (struct drill_plan){0};
-}
-
-bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
+bool drill_plan(struct ctl *c, const struct drill_settings *settings, struct drill_plan *p)
 {
 	bool good;
 
-	drill_plan_free(p);
+	*p = (struct drill_plan){0};
 	(void)gethostname(p->host, sizeof(p->host) - 1);
 	p->host[strcspn(p->host, ".")] = '\0';
 	p->status = ctl_get_status(c);
@@ -268,9 +263,7 @@ bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
 		ctl_add_releases(c, p->status);
 	good = (p->status || fail_into(p->why, "the leader does not answer")) &&
 	       cluster_allows(p->status, p->why) && find_mount(c, p) &&
-	       (json_object_get(settings, "site") || json_object_get(settings, "server")
-	                ? choose_named(settings, p)
-	                : choose_next(p));
+	       (settings->has.site || settings->has.server ? choose_named(settings, p) : choose_next(p));
 	describe(settings, p);
 	return good;
 }
@@ -278,16 +271,16 @@ bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
 bool drill_wake(struct ctl *c, const struct status_server *server, char why[WHY_BYTES])
 {
 	const server_id_t id = server->id;
-	json_t *reply = NULL;
-	const int rc = ask(c->ask, id, server->addr, id, "drill-wake", NULL, LEADER_WITHIN, &reply);
+	struct admin_refusal refusal;
+	const int rc = CALL_AT(c->ask, id, server->addr, id, LEADER_WITHIN, drill_wake, NULL,
+	                       &(struct no_fields){0}, &refusal);
 
 	if (rc == -EREMOTEIO)
 		fail_into(why, "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
 		          "distcloud-fault.socket there", server_kind_text(server), id,
-		          ctl_server_place(server), ctl_text(reply, "error"));
+		          ctl_server_place(server), refusal.error);
 	else if (rc < 0)
 		fail_into(why, "%s server %" PRIu32 "%s does not answer this machine", server_kind_text(server),
 		          id, ctl_server_place(server));
-	json_decref(reply);
 	return rc == 0;
 }

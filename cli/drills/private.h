@@ -1,9 +1,10 @@
 /* Drills on the real cluster that need nobody awake. README.md has the steps, and
- * hint-server/quorum/jobs/drill_state.h the state that the leader keeps. */
+ * common/admin/verbs/drills.h the state that the leader keeps. */
 #pragma once
 
 #include "cli/commands/drill.h"
 #include "cli/host/system.h"
+#include "cli/rpc/call.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -28,8 +29,8 @@ extern const struct command_option option_drill_site, option_server, option_faul
 	"  --stall TIME        a longer stall fails the drill; default 5s\n"
 
 const char *settings_check(const struct ctl *c);
-/* A new {"site" or "server", "fault", "length_ms", "stall_limit_ms"}: the options, over `base` if not NULL. */
-json_t *settings_given(const struct ctl *c, const json_t *base);
+/* The options, over `base` if that is not NULL. */
+struct drill_settings settings_given(const struct ctl *c, const struct drill_settings *base);
 
 struct drill_plan {
 	struct cluster_status *status; /* NULL: there is no leader */
@@ -41,9 +42,8 @@ struct drill_plan {
 	char why[WHY_BYTES]; /* it is refused; "": it is not */
 };
 
-/* Begin with zeros. It may be called again. False if the drill is refused. */
-bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p);
-void drill_plan_free(struct drill_plan *p);
+/* False if the drill is refused. */
+bool drill_plan(struct ctl *c, const struct drill_settings *settings, struct drill_plan *p);
 /* Starts that machine's target.c. */
 bool drill_wake(struct ctl *c, const struct status_server *server, char why[WHY_BYTES]);
 bool drill_is_breakable(const struct status_server *server);
@@ -53,12 +53,12 @@ bool is_in_a_home(const struct cluster_status *status, uint64_t server);
 /* --- order.c: what the runner and the targets share --- */
 
 uint64_t drill_new_id(void);
-bool drill_lists(const json_t *o, const char *key, uint64_t id);
-/* Takes over `args`, which may be NULL. Returns the state of drills, or NULL and why. */
-json_t *drill_step(struct ctl *c, const char *step, uint64_t id, json_t *args, char why[WHY_BYTES]);
-bool drill_note(struct ctl *c, uint64_t id, json_t *args); /* the step "note" */
+/* *out gets the state of drills. False: `why` says why not. */
+bool drill_step(struct ctl *c, struct drill_order order, struct drill_state *out, char why[WHY_BYTES]);
+bool drill_note(struct ctl *c, struct drill_order note); /* sets the step itself */
 bool drill_renew(struct ctl *c, uint64_t id, nsec_t *due); /* true if it was due, and is done */
-const json_t *drill_running(const json_t *state, uint64_t id); /* NULL unless it is that one */
+/* An empty one, with id 0, unless it is that one. `status` may be NULL. */
+const struct running_drill *drill_running(const struct cluster_status *status, uint64_t id);
 void drill_catch_signals(void);
 bool drill_is_interrupted(void);
 
@@ -95,5 +95,5 @@ bool load_end(struct load *l, bool keep_file);
 
 /* --- schedule.c --- */
 
-bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES]); /* by this machine's clock */
+bool schedule_is_due(const struct drill_schedule *schedule, char why[WHY_BYTES]); /* by this machine's clock */
 bool timer_remove(void); /* this machine's, if it has one */

@@ -1,7 +1,8 @@
 /* drill now: the runner. It plans, measures and reports, and breaks nothing itself. */
 #include "cli/drills/private.h"
 
-#include "common/server/admin.h"
+#include "common/admin/verbs/files.h"
+#include "common/admin/verbs/server_files.h"
 
 #define ASK_AGAIN_AFTER NSEC_SEC
 #define RECOVER_WITHIN (600 * NSEC_SEC)
@@ -15,13 +16,14 @@ static const struct command_option option_on_time = {.name = "on-time"};
 
 struct run {
 	struct ctl *c;
-	json_t *settings;
+	struct arena *arena; /* for what outlasts one look at the cluster */
+	struct drill_settings settings;
 	struct drill_plan plan;
 	struct watch watch;
 	struct load *load;
 	nsec_t renew_at, broke_at, undone_at;
 	struct server_list down; /* the targets that the cluster has missed */
-	json_t *report;
+	struct drill_report report;
 	enum drill_result result; /* 0: it may still pass */
 	char why[WHY_BYTES];
 };
@@ -49,9 +51,9 @@ static PRINTF(2, 3) void tell(const struct run *r, const char *fmt, ...)
 	fflush(stdout);
 }
 
-static void put_ms(struct run *r, const char *key, nsec_t time)
+static uint64_t ms_of(nsec_t time)
 {
-	admin_put(r->report, key, (uint64_t)(MAX(time, 0) / NSEC_MSEC));
+	return (uint64_t)(MAX(time, 0) / NSEC_MSEC);
 }
 
 static void rest(struct run *r)
@@ -67,37 +69,34 @@ static bool is_allowed(struct run *r)
 {
 	const nsec_t end = clock_boottime() + (ctl_has(r->c, &option_scheduled) ? r->c->timeout : 0);
 
-	while (!drill_plan(r->c, r->settings, &r->plan) && clock_boottime() < end && !drill_is_interrupted())
+	while (!drill_plan(r->c, &r->settings, &r->plan) && clock_boottime() < end && !drill_is_interrupted())
 		ask_pause(r->c->ask, ASK_AGAIN_AFTER);
 	return !r->plan.why[0] || ends(r, DRILL_RESULT_SKIPPED, r->plan.why);
 }
 
 static void describe(struct run *r)
 {
-	json_t *ids = json_array();
-
+	r->report.outline = (struct drill_outline){
+		.what = r->plan.what, .host = r->plan.host, .fault = r->settings.fault,
+		.scheduled = ctl_has(r->c, &option_scheduled), .length_ms = r->settings.length_ms,
+		.stall_limit_ms = r->settings.stall_limit_ms, .has = {.targets = true, .scheduled = true}};
 	FOR_EACH_IN(s, &r->plan.targets)
-		json_array_append_new(ids, json_integer(s->id));
-	r->report = json_pack("{s:o, s:o, s:o, s:s, s:b}", "what", admin_text(r->plan.what), "host",
-	                      admin_text(r->plan.host), "targets", ids, "fault", ctl_text(r->settings, "fault"),
-	                      "scheduled", ctl_has(r->c, &option_scheduled));
-	admin_put(r->report, "length_ms", ctl_number(r->settings, "length_ms"));
-	admin_put(r->report, "stall_limit_ms", ctl_number(r->settings, "stall_limit_ms"));
+		numbers_append(r->arena, &r->report.outline.targets, s->id);
 }
 
 static bool begin(struct run *r)
 {
+	const struct drill_order order = {DRILL_STEP_BEGIN, r->watch.id, .drill.outline = r->report.outline};
+	struct drill_state state;
 	char why[WHY_BYTES];
-	json_t *state = drill_step(r->c, "begin", r->watch.id, json_pack("{s:O}", "drill", r->report), why);
 
-	json_decref(state);
-	return state || ends(r, DRILL_RESULT_SKIPPED, why);
+	return drill_step(r->c, order, &state, why) || ends(r, DRILL_RESULT_SKIPPED, why);
 }
 
 /* True once the load works and every target is ready. Otherwise `lacks` says what is missing. */
 static bool is_prepared(struct run *r, const struct cluster_status *status, char lacks[WHY_BYTES])
 {
-	const json_t *running = drill_running(status_section(status, "drill"), r->watch.id);
+	const struct running_drill *running = drill_running(status, r->watch.id);
 	struct load_figures load;
 	bool ready = true;
 
@@ -107,7 +106,7 @@ static bool is_prepared(struct run *r, const struct cluster_status *status, char
 	if (load.state != LOAD_WORKS)
 		return fail_into(lacks, "its first write to %s has not returned", r->plan.mount);
 	FOR_EACH_IN(s, &r->plan.targets) {
-		if (drill_lists(running, "ready", s->id))
+		if (numbers_have(&running->ready, s->id))
 			continue;
 		if (!drill_wake(r->c, s, lacks))
 			return ends(r, DRILL_RESULT_SKIPPED, lacks);
@@ -138,13 +137,13 @@ static bool prepare(struct run *r)
 
 static void judge_load(struct run *r)
 {
-	const nsec_t limit = (nsec_t)ctl_number(r->settings, "stall_limit_ms") * NSEC_MSEC;
+	const nsec_t limit = (nsec_t)r->settings.stall_limit_ms * NSEC_MSEC;
 	struct load_figures load;
 	char why[WHY_BYTES];
 
 	load_get(r->load, &load);
-	put_ms(r, "stall_ms", load.stall);
-	admin_put_text(r->report, "stalled", load.stalled);
+	FIELD_SET(&r->report, stall_ms, ms_of(load.stall));
+	FIELD_SET(&r->report, stalled, load.stalled);
 	fail_into(why, "%s has stalled for more than %g s", load.stalled, (double)limit / NSEC_SEC);
 	if (load.state == LOAD_FAILED)
 		ends(r, DRILL_RESULT_FAILED, load.why);
@@ -171,7 +170,7 @@ static const struct status_server *note_down(struct run *r, const struct cluster
 		const bool known = servers_find(&r->down, s->id);
 
 		if (has_problem(status, s) && !known)
-			LIST_APPEND(ctl_arena(), &r->down, s);
+			LIST_APPEND(r->arena, &r->down, s);
 		else if (known && !has_problem(status, s))
 			back = s;
 	}
@@ -180,7 +179,7 @@ static const struct status_server *note_down(struct run *r, const struct cluster
 
 static void watch_fault(struct run *r)
 {
-	const nsec_t end = r->broke_at + (nsec_t)ctl_number(r->settings, "length_ms") * NSEC_MSEC;
+	const nsec_t end = r->broke_at + (nsec_t)r->settings.length_ms * NSEC_MSEC;
 	nsec_t all_down_at = r->broke_at;
 
 	for (; !r->result && clock_boottime() < end; rest(r)) {
@@ -204,10 +203,9 @@ static void watch_fault(struct run *r)
 /* If this does not arrive, the targets end the fault by themselves. */
 static void order_undo(struct run *r)
 {
-	(void)drill_note(r->c, r->watch.id,
-	                 json_pack("{s:s, s:s}", "phase", drill_phase_name(DRILL_PHASE_RECOVERY), "why",
-	                           r->why));
-	put_ms(r, "fault_ms", r->undone_at - r->broke_at);
+	(void)drill_note(r->c, (struct drill_order){.id = r->watch.id, .phase = DRILL_PHASE_RECOVERY,
+	                                            .why = r->why, .has.why = true});
+	FIELD_SET(&r->report, fault_ms, ms_of(r->undone_at - r->broke_at));
 	tell(r, "the fault is being undone%s%s", r->result ? ": " : "", r->why);
 }
 
@@ -244,7 +242,7 @@ static bool wait_for_recovery(struct run *r)
 			over = !ends(r, DRILL_RESULT_FAILED, why);
 		}
 		if (healthy_at && now - healthy_at >= HEALTHY_FOR) {
-			put_ms(r, "recovery_ms", healthy_at - r->undone_at);
+			FIELD_SET(&r->report, recovery_ms, ms_of(healthy_at - r->undone_at));
 			return true;
 		}
 		if (over || (!healthy_at && drill_is_interrupted()))
@@ -252,36 +250,37 @@ static bool wait_for_recovery(struct run *r)
 	}
 }
 
-static void add_bytes(struct ctl *c UNUSED, const struct status_server *server, json_t *answer, void *ctx)
+static void add_bytes(struct ctl *c UNUSED, const struct status_server *server, struct core_file *answer,
+                      void *ctx)
 {
-	const char *site = server->site;
+	const struct named_number_list *sites = ctx;
 
-	admin_put(ctx, site, ctl_number(ctx, site) + ctl_number(answer, "bytes"));
+	FOR_EACH_IN(site, sites)
+		if (answer && strcmp(site->name, server->site) == 0)
+			site->value += answer->stored.bytes;
 }
 
 /* A read is served by one replica. The core servers themselves say whether each site has all pages. */
 static bool replicas_are_whole(struct run *r, const struct load_figures *load, char why[WHY_BYTES])
 {
-	json_t *args = json_pack("{s:I}", "ino", (json_int_t)load->ino), *bytes = json_object(), *file = NULL;
-	bool whole = ctl_ask_leader(r->c, "file-show", args, &file) == 0 ||
+	CTL_ARENA_SCOPE;
+	const struct file_request request = {.ino = load->ino};
+	struct named_number_list bytes = {0};
+	struct file_reply file;
+	bool whole = TRY_LEADER(r->c, file_show, &request, &file, NULL) == 0 ||
 	             fail_into(why, "the leader does not show /" LOAD_FILE);
-	const json_t *site;
-	size_t i;
 
-	ctl_ask_all(r->c, &r->plan.status->servers, SERVER_CORE, "file", args, add_bytes, bytes);
-	json_array_foreach(json_object_get(file, "sites"), i, site) {
-		const uint64_t has = ctl_number(bytes, json_string_value(site)) / PAGE_BYTES;
-
-		if (has < load->pages)
+	FOR_EACH_IN(site, &file.data.sites)
+		LIST_NEW(ctl_arena(), &bytes, .name = site);
+	CALL_ALL(r->c, &r->plan.status->servers, SERVER_CORE, core_file,
+	         &(struct core_file_request){.ino = load->ino}, add_bytes, &bytes);
+	FOR_EACH_IN(site, &bytes)
+		if (site->value / PAGE_BYTES < load->pages)
 			whole = fail_into(why,
 			                  "%s has only %" PRIu64 " of the %" PRIu64 " pages of /" LOAD_FILE,
-			                  json_string_value(site), has, load->pages);
-	}
+			                  site->name, site->value / PAGE_BYTES, load->pages);
 	if (whole)
-		admin_put(r->report, "whole_replicas", i);
-	json_decref(file);
-	json_decref(bytes);
-	json_decref(args);
+		FIELD_SET(&r->report, whole_replicas, bytes.n);
 	return whole;
 }
 
@@ -298,8 +297,10 @@ static void check_data(struct run *r, bool recovered)
 		load_get(r->load, &load);
 		good = load.state == LOAD_CHECKED && (!recovered || replicas_are_whole(r, &load, why));
 	} while (!good && load.state != LOAD_FAILED && clock_boottime() < end);
-	admin_put(r->report, "writes", load.pages);
-	admin_put_text(r->report, "data", good ? "intact" : load.state == LOAD_WORKS ? "unchecked" : "wrong");
+	FIELD_SET(&r->report, writes, load.pages);
+	r->report.data = good                       ? DRILL_DATA_INTACT
+	                 : load.state == LOAD_WORKS ? DRILL_DATA_UNCHECKED
+	                                            : DRILL_DATA_WRONG;
 	if (load.state == LOAD_FAILED)
 		ends(r, DRILL_RESULT_FAILED, load.why);
 	else if (!good && recovered)
@@ -315,8 +316,7 @@ static void carry_out(struct run *r)
 	if (prepare(r)) {
 		load_measure(r->load);
 		/* Without an answer it may have begun all the same, so it is undone like any other. */
-		if (!drill_note(r->c, r->watch.id,
-		                json_pack("{s:s}", "phase", drill_phase_name(DRILL_PHASE_FAULT))))
+		if (!drill_note(r->c, (struct drill_order){.id = r->watch.id, .phase = DRILL_PHASE_FAULT}))
 			ends(r, DRILL_RESULT_ABORTED, "the leader has not confirmed the start of the fault");
 		r->broke_at = clock_boottime();
 		tell(r, "the fault begins: %s", r->plan.what);
@@ -324,27 +324,34 @@ static void carry_out(struct run *r)
 		order_undo(r);
 		check_data(r, wait_for_recovery(r));
 	}
-	if (load_end(r->load, ctl_is(r->report, "data", "wrong")))
-		json_object_set_new(r->report, "kept", json_sprintf("/" LOAD_FILE_KEPT, r->watch.id));
+	if (load_end(r->load, r->report.data == DRILL_DATA_WRONG))
+		r->report.kept = arena_printf(r->arena, "/" LOAD_FILE_KEPT, r->watch.id);
 }
 
 static enum ctl_exit hand_in(struct run *r)
 {
 	char why[WHY_BYTES];
-	json_t *state;
+	struct drill_order end = {DRILL_STEP_END, r->watch.id, .report = r->report};
+	const struct drill_report *report = &end.report;
+	struct drill_state state;
+	bool kept;
 
-	admin_put_text(r->report, "result", drill_result_name(r->result ? r->result : DRILL_RESULT_PASSED));
-	admin_put_text(r->report, "why", r->why);
-	state = drill_step(r->c, "end", r->watch.id, json_pack("{s:O}", "report", r->report), why);
-	if (ctl_number(json_object_get(state, "last"), "id") == r->watch.id)
-		json_object_update(r->report, json_object_get(state, "last"));
-	json_decref(state);
+	end.report.result = r->result ? r->result : DRILL_RESULT_PASSED;
+	end.report.why = r->why;
+	kept = drill_step(r->c, end, &state, why);
+	if (kept && state.last.id == r->watch.id) {
+		/* The leader's word counts, also if it has taken this command for dead. */
+		end.report.id = state.last.id;
+		end.report.time_ms = state.last.time_ms;
+		end.report.result = state.last.result;
+		end.report.why = state.last.why;
+	}
 	if (r->c->json)
-		(void)ctl_print_json(r->report);
+		(void)PRINT_JSON(drill_report, report);
 	else
-		drill_print_report(r->report);
-	if (!state && !fail("this report is not kept: %s", why))
-		return CTL_FAILED;
+		drill_write_report(stdout, report);
+	if (!kept)
+		return fail_with(CTL_FAILED, "this report is not kept: %s", why);
 	return r->result ? CTL_DEGRADED : CTL_OK;
 }
 
@@ -354,7 +361,7 @@ static bool is_agreed(const struct run *r)
 		return fail("no drill now: %s", r->why);
 	if (!ctl_has(r->c, &option_yes))
 		fprintf(stderr, "This breaks the real cluster for %g s: %s.\n",
-		        (double)ctl_number(r->settings, "length_ms") / 1000, r->plan.what);
+		        (double)r->settings.length_ms / 1000, r->plan.what);
 	return ctl_confirm(r->c);
 }
 
@@ -401,28 +408,20 @@ static bool is_here(const struct ctl *c, uint64_t id)
 
 static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 {
-	struct run r = {.c = c, .watch = {.id = drill_new_id()}};
-	json_t *state = drill_step(c, NULL, 0, NULL, r.why);
-	const json_t *schedule = json_object_get(state, "schedule");
+	struct run r = {.c = c, .arena = ctl_arena(), .watch = {.id = drill_new_id()}, .report.kept = ""};
+	struct drill_state state;
 	char why[WHY_BYTES];
-	enum ctl_exit code;
 
-	if (!state && !fail("no drill now: %s", r.why))
-		return CTL_FAILED;
-	if (ctl_has(c, &option_scheduled) && !is_here(c, ctl_number(schedule, "access"))) {
+	if (!drill_step(c, (struct drill_order){0}, &state, why))
+		return fail_with(CTL_FAILED, "no drill now: %s", why);
+	if (ctl_has(c, &option_scheduled) && !is_here(c, state.schedule.access)) {
 		tell(&r, "no drills are scheduled on this machine any more, so its timer ends");
-		code = timer_remove() ? CTL_OK : CTL_FAILED;
-	} else {
-		r.settings = settings_given(c, json_object_get(schedule, "settings"));
-		if (ctl_has(c, &option_on_time) && !schedule_is_due(schedule, why))
-			ends(&r, DRILL_RESULT_SKIPPED, why);
-		code = run_drill(&r);
+		return timer_remove() ? CTL_OK : CTL_FAILED;
 	}
-	json_decref(r.report);
-	json_decref(r.settings);
-	drill_plan_free(&r.plan);
-	json_decref(state);
-	return code;
+	r.settings = settings_given(c, state.schedule.has.settings ? &state.schedule.settings : NULL);
+	if (ctl_has(c, &option_on_time) && !schedule_is_due(&state.schedule, why))
+		ends(&r, DRILL_RESULT_SKIPPED, why);
+	return run_drill(&r);
 }
 
 static const char now_help[] =
@@ -440,5 +439,6 @@ const struct command command_drill_now = {
 	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes, &option_scheduled, &option_on_time),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = settings_check,
+	.results = RESULT(drill_report),
 	.run = ctl_drill_now,
 };

@@ -2,8 +2,6 @@
  * timer of any other machine ends itself when it fires. */
 #include "cli/drills/private.h"
 
-#include "common/server/admin.h"
-
 #include <strings.h>
 #include <time.h>
 
@@ -37,9 +35,9 @@ static bool parse_at(const char *text, struct when *out)
 }
 
 /* Each minute of the last hour is compared as text, so time zones and summer time need no arithmetic. */
-bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES])
+bool schedule_is_due(const struct drill_schedule *schedule, char why[WHY_BYTES])
 {
-	const char *at = ctl_text(schedule, "at");
+	const char *at = schedule->at;
 	const time_t now = (time_t)(clock_wall() / NSEC_SEC);
 	const char *text = "";
 
@@ -93,9 +91,9 @@ bool timer_remove(void)
 /* --- the commands --- */
 
 /* Better now than in the night. Without a drill, a machine that is woken does nothing. */
-static bool all_take_part(struct ctl *c, const json_t *settings, struct drill_plan *p)
+static bool all_take_part(struct ctl *c, const struct drill_settings *settings, struct drill_plan *p)
 {
-	const bool named = json_object_get(settings, "site") || json_object_get(settings, "server");
+	const bool named = settings->has.site || settings->has.server;
 
 	FOR_EACH_IN(s, named ? &p->targets : &p->status->servers)
 		if (drill_is_breakable(s) && !drill_wake(c, s, p->why))
@@ -103,48 +101,41 @@ static bool all_take_part(struct ctl *c, const json_t *settings, struct drill_pl
 	return true;
 }
 
-static json_t *store(struct ctl *c, json_t *settings, const struct when *when, struct drill_plan *p)
+static bool store(struct ctl *c, const struct when *when, struct drill_plan *p, struct drill_state *out)
 {
-	json_t *schedule;
+	struct drill_schedule schedule = {.at = when->text, .period_s = (uint64_t)when->period_s,
+	                                  .host = p->host, .settings = settings_given(c, NULL)};
 
-	if (!drill_plan(c, settings, p) || !all_take_part(c, settings, p))
-		return NULL;
-	schedule = json_pack("{s:s, s:i, s:o, s:I, s:O}", "at", when->text, "period_s", (int)when->period_s,
-	                     "host", admin_text(p->host), "access", (json_int_t)p->access, "settings",
-	                     settings);
-	return drill_step(c, "schedule", 0, json_pack("{s:o}", "schedule", schedule), p->why);
+	if (!drill_plan(c, &schedule.settings, p) || !all_take_part(c, &schedule.settings, p))
+		return false;
+	schedule.access = p->access;
+	return drill_step(c, (struct drill_order){DRILL_STEP_SCHEDULE, .schedule = schedule}, out, p->why);
 }
+
+#define DRILL_TIMER_FIELDS(X) X(INLINE(drill_schedule), schedule) X(TEXT, timer, NULLABLE)
+SCHEMA(drill_timer, DRILL_TIMER_FIELDS);
 
 static enum ctl_exit ctl_drill_schedule(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *settings = settings_given(c, NULL), *state, *schedule;
-	enum ctl_exit code = CTL_FAILED;
-	struct drill_plan plan = {0};
+	struct drill_timer result = {0};
+	struct drill_state state;
+	struct drill_plan plan;
 	struct when when;
 
 	CHECK(parse_at(at_given(c), &when));
-	state = store(c, settings, &when, &plan);
-	schedule = json_object_get(state, "schedule");
-	if (!state) {
-		fail("nothing is scheduled: %s", plan.why);
-	} else {
-		const bool timed = timers_are_possible() && services_by_systemd(c->config_path) &&
-		                   timer_install(&when);
-
-		json_object_set_new(schedule, "timer", timed ? json_string(DRILL_TIMER) : json_null());
-		if (c->json)
-			(void)ctl_print_json(schedule);
-		else
-			drill_print_schedule("drills run ", schedule);
-		if (!timed)
-			ctl_warn("no timer runs them yet, since that needs root, systemd and the usual "
-			         "configuration file: let cron call distcloud drill now --scheduled");
-		code = timed ? CTL_OK : CTL_DEGRADED;
-	}
-	drill_plan_free(&plan);
-	json_decref(state);
-	json_decref(settings);
-	return code;
+	if (!store(c, &when, &plan, &state))
+		return fail_with(CTL_FAILED, "nothing is scheduled: %s", plan.why);
+	result.schedule = state.schedule;
+	if (timers_are_possible() && services_by_systemd(c->config_path) && timer_install(&when))
+		result.timer = DRILL_TIMER;
+	if (c->json)
+		(void)PRINT_JSON(drill_timer, &result);
+	else
+		drill_print_schedule("drills run ", &state.schedule);
+	if (!result.timer)
+		ctl_warn("no timer runs them yet, since that needs root, systemd and the usual "
+		         "configuration file: let cron call distcloud drill now --scheduled");
+	return result.timer ? CTL_OK : CTL_DEGRADED;
 }
 
 /* The timer goes first: that works without a leader. */
@@ -152,17 +143,16 @@ static enum ctl_exit ctl_drill_unschedule(struct ctl *c, const char *unused UNUS
 {
 	const bool removed = timer_remove();
 	char why[WHY_BYTES];
-	json_t *state = drill_step(c, "unschedule", 0, NULL, why);
+	struct drill_state state;
 
-	if (!state)
-		fail("the schedule stays: %s", why);
-	else if (c->json)
-		(void)ctl_print_json(state);
+	if (!drill_step(c, (struct drill_order){.step = DRILL_STEP_UNSCHEDULE}, &state, why))
+		return fail_with(CTL_FAILED, "the schedule stays: %s", why);
+	if (c->json)
+		(void)PRINT_JSON(drill_state, &state);
 	else
 		printf("no drills are scheduled now, and the reports stay%s\n",
-		       json_object_get(state, "running") ? "; distcloud drill stop ends the present one" : "");
-	json_decref(state);
-	return state && removed ? CTL_OK : CTL_FAILED;
+		       state.has.running ? "; distcloud drill stop ends the present one" : "");
+	return removed ? CTL_OK : CTL_FAILED;
 }
 
 static const char schedule_help[] =
@@ -182,6 +172,7 @@ const struct command command_drill_schedule = {
 	.options = OPTIONS(&option_at, SETTINGS_OPTIONS),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = check_schedule,
+	.results = RESULT(drill_timer),
 	.run = ctl_drill_schedule,
 };
 
@@ -192,5 +183,6 @@ const struct command command_drill_unschedule = {
 	        "Ends the cluster's schedule of drills, from any machine, and the warnings about them. The\n"
 	        "reports stay.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(drill_state),
 	.run = ctl_drill_unschedule,
 };

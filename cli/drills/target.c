@@ -16,7 +16,7 @@
 #define FOR_EACH_OWN(c, running, here) \
 	for (const struct config_here *here = (c)->config->here; \
 	     here < (c)->config->here + (c)->config->servers; here++) \
-		if (here->kind != SERVER_ACCESS && drill_lists(running, "targets", here->id))
+		if (here->kind != SERVER_ACCESS && numbers_have(&running->outline.targets, here->id))
 
 static bool revive_one(const char *config_path, const char *name, bool killed)
 {
@@ -61,13 +61,13 @@ static bool revive(const char *config_path)
 
 /* --- joining in --- */
 
-static json_t *own_targets(const struct ctl *c, const json_t *running)
+static struct number_list own_targets(const struct ctl *c, const struct running_drill *running)
 {
-	json_t *ids = json_array();
+	struct number_list ids = {0};
 
 	FOR_EACH_OWN(c, running, here)
-		if (!drill_lists(running, "ready", here->id))
-			json_array_append_new(ids, json_integer(here->id));
+		if (!numbers_have(&running->ready, here->id))
+			numbers_append(ctl_arena(), &ids, here->id);
 	return ids;
 }
 
@@ -79,23 +79,25 @@ static bool waits_for_all(struct ctl *c, struct watch *w)
 	bool begins = false;
 
 	while (!begins && !why[0] && clock_boottime() < end) {
+		CTL_ARENA_SCOPE;
 		struct cluster_status *status = watch_look(c, w, TROUBLE_LASTS, why);
-		const json_t *running = drill_running(status_section(status, "drill"), w->id);
+		const struct running_drill *running = drill_running(status, w->id);
 
-		begins = !why[0] && !w->since && drill_phase_of(running) == DRILL_PHASE_FAULT;
-		if (drill_phase_of(running) == DRILL_PHASE_RECOVERY && !why[0])
+		begins = !why[0] && !w->since && running->phase == DRILL_PHASE_FAULT;
+		if (running->phase == DRILL_PHASE_RECOVERY && !why[0])
 			fail_into(why, "it is over");
 		if (!begins)
 			ask_pause(c->ask, LOOK_EVERY / 2);
 	}
 	if (!begins)
-		(void)drill_note(c, w->id, json_pack("{s:s}", "why", why[0] ? why : "its fault did not begin"));
+		(void)drill_note(c, (struct drill_order){.id = w->id,
+		                                         .why = why[0] ? why : "its fault did not begin"});
 	return begins;
 }
 
 /* --- the fault --- */
 
-static bool write_down(const struct ctl *c, const json_t *running, bool kill)
+static bool write_down(const struct ctl *c, const struct running_drill *running, bool kill)
 {
 	char text[(CONFIG_HERE_MAX + 1) * (CONFIG_NAME_MAX + 1)];
 	int len = snprintf(text, sizeof(text), "%s ", kill ? "kill" : "pause");
@@ -120,23 +122,23 @@ static void hold(struct ctl *c, struct watch *w, nsec_t deadline, char why[WHY_B
 	bool over = false;
 
 	while (!over && !why[0] && clock_boottime() < deadline) {
+		CTL_ARENA_SCOPE;
 		struct cluster_status *status;
 
 		c->timeout = MAX(MIN(deadline - clock_boottime(), LEADER_WITHIN), ASKS_FOR_LEAST);
 		status = watch_look(c, w, TROUBLE_LASTS, why);
-		over = drill_phase_of(drill_running(status_section(status, "drill"), w->id)) ==
-		       DRILL_PHASE_RECOVERY;
+		over = drill_running(status, w->id)->phase == DRILL_PHASE_RECOVERY;
 		if (!over && !why[0])
 			ask_pause(c->ask, MAX(MIN(deadline - clock_boottime(), LOOK_EVERY), 0));
 	}
 	c->timeout = LEADER_WITHIN;
 }
 
-static bool take_part(struct ctl *c, struct watch *w, const json_t *running)
+static bool take_part(struct ctl *c, struct watch *w, const struct running_drill *running)
 {
-	const nsec_t length = (nsec_t)MIN(ctl_number(running, "length_ms"), LENGTH_MOST_MS) * NSEC_MSEC;
+	const nsec_t length = (nsec_t)MIN(running->outline.length_ms, LENGTH_MOST_MS) * NSEC_MSEC;
 	const nsec_t deadline = clock_boottime() + length;
-	const bool kill = ctl_is(running, "fault", "kill");
+	const bool kill = strcmp(running->outline.fault, "kill") == 0;
 	char why[WHY_BYTES] = "";
 	timer_t timer;
 	bool good;
@@ -145,7 +147,7 @@ static bool take_part(struct ctl *c, struct watch *w, const json_t *running)
 		return false;
 	FOR_EACH_OWN(c, running, here) {
 		printf("%s of %s for %g s, by a drill from %s\n", kill ? "kill" : "pause", here->name,
-		       (double)length / NSEC_SEC, ctl_text(running, "host"));
+		       (double)length / NSEC_SEC, running->outline.host);
 		if (!why[0] && !service_signal(c->config_path, here->name, kill ? SIGKILL : SIGSTOP))
 			fail_into(why, "the machine of server %" PRIu32 " cannot stop it", here->id);
 	}
@@ -154,7 +156,7 @@ static bool take_part(struct ctl *c, struct watch *w, const json_t *running)
 	(void)timer_delete(timer);
 	good = revive(c->config_path);
 	if (why[0])
-		(void)drill_note(c, w->id, json_pack("{s:s}", "why", why));
+		(void)drill_note(c, (struct drill_order){.id = w->id, .why = why});
 	return good;
 }
 
@@ -162,8 +164,9 @@ static bool take_part(struct ctl *c, struct watch *w, const json_t *running)
 static enum ctl_exit ctl_drill_target(struct ctl *c, const char *unused UNUSED)
 {
 	char why[WHY_BYTES];
-	json_t *state, *own;
-	const json_t *running;
+	struct drill_state state;
+	const struct running_drill *running = &state.running;
+	struct number_list own;
 	struct watch w = {0};
 	bool good = true;
 
@@ -171,18 +174,14 @@ static enum ctl_exit ctl_drill_target(struct ctl *c, const char *unused UNUSED)
 	drill_catch_signals();
 	if (!revive(c->config_path))
 		return CTL_FAILED;
-	state = drill_step(c, NULL, 0, NULL, why);
-	if (!state && !fail("%s", why))
-		return CTL_FAILED;
-	running = json_object_get(state, "running");
+	if (!drill_step(c, (struct drill_order){0}, &state, why))
+		return fail_with(CTL_FAILED, "%s", why);
 	own = own_targets(c, running);
-	w.id = ctl_number(running, "id");
+	w.id = running->id;
 	c->timeout = LEADER_WITHIN;
-	if (drill_phase_of(running) == DRILL_PHASE_PREPARING && json_array_size(own) > 0 &&
-	    drill_note(c, w.id, json_pack("{s:O}", "ready", own)) && waits_for_all(c, &w))
+	if (running->phase == DRILL_PHASE_PREPARING && own.n > 0 &&
+	    drill_note(c, (struct drill_order){.id = w.id, .ready = own}) && waits_for_all(c, &w))
 		good = take_part(c, &w, running);
-	json_decref(own);
-	json_decref(state);
 	return good ? CTL_OK : CTL_FAILED;
 }
 

@@ -6,7 +6,6 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/server/admin.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -56,29 +55,28 @@ static bool is_roots_own(const struct stat *st)
 }
 
 /* A link might lead to a user's directory, or into the datastore. */
-static void add_program(json_t *programs, const char *dir, const char *name)
+static void add_program(struct program_list *programs, const char *dir, const char *name)
 {
 	char *path = mem_printf("%s/%s", dir, name);
 	struct stat folder, st;
 
 	if (lstat(dir, &folder) == 0 && lstat(path, &st) == 0 && !S_ISDIR(st.st_mode) && st.st_mode & S_IXUSR)
-		admin_put_text(programs, name,
-		               !is_roots_own(&folder) ? NOTIFY_PROGRAMS
-		                       " is a link, or not only root may write to it"
-		               : !S_ISREG(st.st_mode) ? A_PROGRAM " is a link, and has to be a copy"
-		               : !is_roots_own(&st)   ? A_PROGRAM " is not root's, or others may write to it"
-		                                      : "");
+		LIST_NEW(ctl_arena(), programs, arena_text(ctl_arena(), name),
+		         !is_roots_own(&folder) ? NOTIFY_PROGRAMS " is a link, or not only root may write to it"
+		         : !S_ISREG(st.st_mode) ? A_PROGRAM " is a link, and has to be a copy"
+		         : !is_roots_own(&st)   ? A_PROGRAM " is not root's, or others may write to it"
+		                                : "");
 	mem_free(path);
 }
 
-json_t *deliver_find_programs(const char *dir)
+struct program_list deliver_find_programs(const char *dir)
 {
-	json_t *programs = json_object();
+	struct program_list programs = {0};
 	struct dirent **entries;
 	const int n = scandir(dir, &entries, is_program_name, alphasort);
 
 	for (int i = 0; i < n; i++) {
-		add_program(programs, dir, entries[i]->d_name);
+		add_program(&programs, dir, entries[i]->d_name);
 		free(entries[i]);
 	}
 	if (n >= 0)
@@ -155,25 +153,22 @@ static bool run(const char *what, const char *const argv[], const char *input, s
 	return !out->brief[0];
 }
 
-bool deliver_mail(const json_t *addresses, const char *mail, struct failure *out)
+bool deliver_mail(const struct text_list *addresses, const char *mail, struct failure *out)
 {
 	const char *argv[3 + NOTIFY_ADDRESSES_MAX + 1] = {find_sendmail(), "-i", "--"};
 
-	for (size_t i = 0; i < json_array_size(addresses) && i < NOTIFY_ADDRESSES_MAX; i++)
-		argv[3 + i] = json_string_value(json_array_get(addresses, i));
+	for (size_t i = 0; i < addresses->n && i < NOTIFY_ADDRESSES_MAX; i++)
+		argv[3 + i] = addresses->at[i];
 	argv[0] = argv[0] ? argv[0] : "/usr/sbin/sendmail";
 	return run("sendmail", argv, mail, out);
 }
 
-bool deliver_to_program(const char *dir, const char *name, const json_t *message, struct failure *out)
+bool deliver_to_program(const char *dir, const char *name, const struct notify_message *message,
+                        struct failure *out)
 {
-	char *path = mem_printf("%s/%s", dir, name), *json = json_dumps(message, JSON_COMPACT);
-	char *line = mem_printf("%s\n", json);
-	const char *const argv[] = {path, NULL};
-	const bool good = run(A_PROGRAM, argv, line, out);
+	const char *json =
+		schema_dump(ctl_arena(), schema_encode(schema_notify_message(), message, false), JSON_COMPACT);
+	const char *const argv[] = {arena_printf(ctl_arena(), "%s/%s", dir, name), NULL};
 
-	mem_free(line);
-	free(json);
-	mem_free(path);
-	return good;
+	return run(A_PROGRAM, argv, arena_printf(ctl_arena(), "%s\n", json), out);
 }

@@ -4,32 +4,26 @@
 
 #include "cli/host/system.h"
 #include "common/base/clock.h"
-#include "common/base/mem.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-static json_t *load(const char *path)
+/* False: there is none, and *out is empty. */
+static bool load(const char *path, struct notify_state *out)
 {
-	json_t *state = json_load_file(path, 0, NULL);
+	json_t *json = arena_take_json(ctl_arena(), json_load_file(path, 0, NULL));
 
-	if (json_is_object(state))
-		return state;
-	json_decref(state);
-	return NULL;
+	return FROM_JSON(notify_state, ctl_arena(), json, out) && json_is_object(json);
 }
 
-static json_t *lasting_part(const json_t *state)
+static const char *lasting_part(struct notify_state state)
 {
-	json_t *part = json_deep_copy(state);
-
-	(void)json_object_del(part, "problems"); /* when one begins or ends, the ways change too */
-	(void)json_object_del(part, "looked");
-	(void)json_object_del(part, "clock");
-	(void)json_object_del(part, "boot");
-	return part;
+	FIELD_CLEAR(&state, problems); /* when one begins or ends, the channels change too */
+	FIELD_CLEAR(&state, looked);
+	FIELD_CLEAR(&state, clock);
+	FIELD_CLEAR(&state, boot);
+	return TO_JSON_TEXT(notify_state, ctl_arena(), &state, JSON_SORT_KEYS);
 }
 
 static int64_t boot_ms(void)
@@ -41,14 +35,14 @@ void memory_tick(struct memory *m)
 {
 	const int64_t boot = boot_ms();
 
-	m->now = notify_number(m->state, "clock") + MAX(boot - notify_number(m->state, "boot"), 0);
-	notify_put(m->state, "clock", m->now);
-	notify_put(m->state, "boot", boot);
+	m->now = m->state.clock + MAX(boot - m->state.boot, 0);
+	FIELD_SET(&m->state, clock, m->now);
+	FIELD_SET(&m->state, boot, boot);
 }
 
 bool memory_open(struct memory *m, const char *dir, uint64_t cluster, server_id_t id)
 {
-	json_t *copy;
+	struct notify_state copy;
 
 	if (geteuid() != 0)
 		return fail("only root sends notifications");
@@ -57,39 +51,32 @@ bool memory_open(struct memory *m, const char *dir, uint64_t cluster, server_id_
 	*m = (struct memory){.lock = open(NOTIFY_RUN_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 	if (m->lock < 0 || flock(m->lock, LOCK_EX) < 0)
 		return fail("cannot lock " NOTIFY_RUN_DIR ": %s", err_text(-errno));
-	m->volatile_path = mem_printf(NOTIFY_RUN_DIR "/%" PRIu64 "-%" PRIu32 ".json", cluster, id);
-	m->lasting_path = mem_printf("%s/" NOTIFY_STATE, dir, cluster);
-	copy = load(m->lasting_path);
-	m->lasting = copy ? lasting_part(copy) : json_object();
-	m->state = load(m->volatile_path);
-	if (!m->state) {
-		m->state = copy ? json_incref(copy) : json_object();
-		notify_put(m->state, "boot", boot_ms());
+	m->volatile_path =
+		arena_printf(ctl_arena(), NOTIFY_RUN_DIR "/%" PRIu64 "-%" PRIu32 ".json", cluster, id);
+	m->lasting_path = arena_printf(ctl_arena(), "%s/" NOTIFY_STATE, dir, cluster);
+	(void)load(m->lasting_path, &copy);
+	m->lasting = lasting_part(copy);
+	if (!load(m->volatile_path, &m->state)) {
+		m->state = copy;
+		FIELD_SET(&m->state, boot, boot_ms());
 	}
-	json_decref(copy);
 	memory_tick(m);
 	return true;
 }
 
 bool memory_save(struct memory *m)
 {
-	char *text = json_dumps(m->state, JSON_COMPACT);
-	json_t *lasting = lasting_part(m->state);
+	const char *text = TO_JSON_TEXT(notify_state, ctl_arena(), &m->state, JSON_COMPACT);
+	const char *lasting = lasting_part(m->state);
 	bool good = files_write(m->volatile_path, text, strlen(text), 0600);
 
-	if (!json_equal(lasting, m->lasting))
+	if (strcmp(lasting, m->lasting) != 0)
 		good &= files_write(m->lasting_path, text, strlen(text), 0600);
-	json_decref(m->lasting);
 	m->lasting = lasting;
-	free(text);
 	return good;
 }
 
 void memory_close(struct memory *m)
 {
-	json_decref(m->state);
-	json_decref(m->lasting);
-	mem_free(m->volatile_path);
-	mem_free(m->lasting_path);
 	close(m->lock);
 }

@@ -2,7 +2,6 @@
 #include "cli/notify/message.h"
 
 #include "cli/base/times.h"
-#include "common/base/mem.h"
 #include "common/base/text.h"
 
 #include <stdio.h>
@@ -15,93 +14,85 @@
 #define MAIL_LINE_BYTES 900 /* SMTP allows 998 */
 
 /* The most severe begin comes first. */
-static unsigned place_of(const json_t *event)
+static unsigned place_of(const struct notify_event *event)
 {
-	const unsigned severity = SEVERITY_CRITICAL - MAX(notify_severity(event), SEVERITY_WARNING);
+	const unsigned severity = SEVERITY_CRITICAL - MAX(event_severity(event), SEVERITY_WARNING);
 
-	return ctl_is(event, "event", "began")       ? severity
-	       : ctl_is(event, "event", EVENT_ENDED) ? 3 + severity
-	                                             : 6;
+	return event->event == EVENT_BEGAN ? severity : event->event == EVENT_ENDED ? 3 + severity : 6;
 }
 
-static json_t *sorted(const json_t *events)
+static struct notify_event_list sorted(const struct notify_event_list *events)
 {
-	json_t *list = json_array(), *event;
-	const char *key;
+	struct notify_event_list list = {0};
 
-	for (unsigned place = 0; place <= 6; place++) {
-		json_object_foreach((json_t *)events, key, event) {
-			json_t *shown = place_of(event) == place ? json_deep_copy(event) : NULL;
-
-			(void)json_object_del(shown, "after");
-			(void)json_object_del(shown, "queued");
-			(void)json_array_append_new(list, shown);
-		}
-	}
+	for (unsigned place = 0; place <= 6; place++)
+		FOR_EACH_IN(event, events)
+			if (place_of(event) == place)
+				LIST_APPEND(ctl_arena(), &list, event);
 	return list;
 }
 
-static const char *label_of(const json_t *event)
+static const char *label_of(const struct notify_event *event)
 {
-	return ctl_text(event, ctl_is(event, "event", "began") ? "severity" : "event");
+	return event->event == EVENT_BEGAN ? event->severity : FIELD_TEXT_OF(notify_event, event, event);
 }
 
-static json_t *subject_of(const char *cluster, const json_t *list)
+static const char *subject_of(const char *cluster, const struct notify_event_list *list)
 {
-	const json_t *first = json_array_get(list, 0);
+	const struct notify_event *first = list->at[0];
 	char text[SUBJECT_BYTES], more[40] = "";
 
-	text_escape(text, sizeof(text), ctl_text(first, "text"));
-	if (json_array_size(list) > 1)
-		snprintf(more, sizeof(more), " (and %zu more)", json_array_size(list) - 1);
-	return json_sprintf("[%s] %s: %s%s%s", *cluster ? cluster : "distcloud", label_of(first), text,
-	                    strlen(text) < strlen(ctl_text(first, "text")) ? "..." : "", more);
+	text_escape(text, sizeof(text), first->text);
+	if (list->n > 1)
+		snprintf(more, sizeof(more), " (and %zu more)", list->n - 1);
+	return arena_printf(ctl_arena(), "[%s] %s: %s%s%s", *cluster ? cluster : "distcloud", label_of(first),
+	                    text, strlen(text) < strlen(first->text) ? "..." : "", more);
 }
 
 /* --- the text --- */
 
-static void write_time(FILE *f, const char *title, const json_t *event, const char *key)
+static void write_time(FILE *f, const char *title, int64_t ms)
 {
-	const int64_t ms = notify_number(event, key);
-
 	if (ms / 1000)
 		fprintf(f, "    %s %s\n", title, date_text(DATE_ZONE, (uint64_t)ms));
 }
 
-static void write_event(FILE *f, const json_t *event)
+static void write_event(FILE *f, const struct notify_event *event)
 {
-	const int64_t returns = notify_number(event, "returns");
+	const int64_t returns = event->returns;
 
-	fprintf(f, "%s: %s\n%s", label_of(event), ctl_text(event, "text"), ctl_text(event, "report"));
-	write_time(f, "since:", event, "began_ms");
-	if (ctl_is(event, "event", EVENT_ENDED))
-		write_time(f, "until:", event, "ended_ms");
+	fprintf(f, "%s: %s\n%s", label_of(event), event->text, event->report ? event->report : "");
+	write_time(f, "since:", event->began_ms);
+	if (event->event == EVENT_ENDED)
+		write_time(f, "until:", event->ended_ms);
 	if (returns)
 		fprintf(f, "    it went and came back %" PRId64 " time%s\n", returns, returns == 1 ? "" : "s");
-	if (ctl_is(event, "event", "began") && *ctl_text(event, "remedy"))
-		fprintf(f, "    to do: %s\n", ctl_text(event, "remedy"));
+	if (event->event == EVENT_BEGAN && *event->remedy)
+		fprintf(f, "    to do: %s\n", event->remedy);
 	fputc('\n', f);
 }
 
 /* So that an end does not read as if all were well. */
-static void write_others(FILE *f, const json_t *events, const json_t *problems)
+static void write_others(FILE *f, const struct notify_event_list *events,
+                         const struct tracked_problem_list *problems)
 {
-	json_t *problem;
-	const char *key;
 	unsigned n = 0;
 
-	json_object_foreach((json_t *)problems, key, problem)
-		if (notify_flag(problem, "there") && !json_object_get(events, key) && n++ < LISTED_MAX)
+	FOR_EACH_IN(problem, problems)
+		if (problem->there && !MAP_FIND(events, problem->key) && n++ < LISTED_MAX)
 			fprintf(f, "%s    %s: %s\n", n == 1 ? "Other problems now:\n" : "",
-			        ctl_text(problem, "severity"), ctl_text(problem, "text"));
+			        severity_name(problem->severity), problem->text);
 	if (n > LISTED_MAX)
 		fprintf(f, "    and %u more\n", n - LISTED_MAX);
 	fputs(n ? "\n" : "No other problem is known.\n\n", f);
 }
 
-json_t *message_make(const char *cluster, const char *host, const json_t *events, const json_t *problems)
+struct notify_message message_make(const char *cluster, const char *host,
+                                   const struct notify_event_list *events,
+                                   const struct tracked_problem_list *problems)
 {
-	json_t *list = sorted(events), *message;
+	struct notify_message message = {.events = sorted(events)};
+	const struct notify_event_list *list = &message.events;
 	char name[NAME_BYTES], machine[NAME_BYTES], *text;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
@@ -109,16 +100,17 @@ json_t *message_make(const char *cluster, const char *host, const json_t *events
 	CHECK(f);
 	text_escape(name, sizeof(name), cluster);
 	text_escape(machine, sizeof(machine), host);
-	for (size_t i = 0; i < json_array_size(list) && i < LISTED_MAX; i++)
-		write_event(f, json_array_get(list, i));
-	if (json_array_size(list) > LISTED_MAX)
-		fprintf(f, "and %zu more\n\n", json_array_size(list) - LISTED_MAX);
+	for (size_t i = 0; i < list->n && i < LISTED_MAX; i++)
+		write_event(f, list->at[i]);
+	if (list->n > LISTED_MAX)
+		fprintf(f, "and %zu more\n\n", list->n - LISTED_MAX);
 	write_others(f, events, problems);
 	fprintf(f, "Sent by %s, of the cluster %s. distcloud status shows the present state.\n", machine, name);
 	CHECK(fclose(f) == 0);
-	message = json_pack("{s:s, s:s, s:o, s:s, s:o}", "cluster", name, "host", machine, "subject",
-	                    subject_of(name, list), "text", text, "events", list);
-	CHECK(message);
+	message.cluster = arena_text(ctl_arena(), name);
+	message.host = arena_text(ctl_arena(), machine);
+	message.subject = subject_of(name, list);
+	message.text = arena_text(ctl_arena(), text);
 	free(text);
 	return message;
 }
@@ -170,24 +162,23 @@ static void write_body(FILE *f, const char *text)
 }
 
 /* sendmail adds From, Date and Message-ID, as this machine's mail is set up. */
-char *message_mail(const json_t *message, const json_t *addresses)
+const char *message_mail(const struct notify_message *message, const struct text_list *addresses)
 {
 	char *text, *mail;
-	size_t len, i;
+	size_t len;
 	FILE *f = open_memstream(&text, &len);
-	json_t *one;
 
 	CHECK(f);
-	json_array_foreach(addresses, i, one)
-		fprintf(f, "%s %s", i ? ",\n" : "To:", json_string_value(one));
+	for (size_t i = 0; i < addresses->n; i++)
+		fprintf(f, "%s %s", i ? ",\n" : "To:", addresses->at[i]);
 	fputc('\n', f);
-	write_subject(f, ctl_text(message, "subject"));
+	write_subject(f, message->subject);
 	fputs("Auto-Submitted: auto-generated\nMIME-Version: 1.0\nContent-Type: text/plain; charset=UTF-8\n"
 	      "Content-Transfer-Encoding: 8bit\n\n",
 	      f);
-	write_body(f, ctl_text(message, "text"));
+	write_body(f, message->text);
 	CHECK(fclose(f) == 0);
-	mail = mem_dup(text, len + 1);
+	mail = arena_text(ctl_arena(), text);
 	free(text);
 	return mail;
 }

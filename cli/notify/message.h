@@ -3,7 +3,12 @@
 
 #include "cli/notify/decide.h"
 
-/* A new object, as programs get it: {"cluster", "host", "subject", "text", "events": [event]}.
- * `events`: as way_events(). `problems`: the state's, of which it names those that go on. */
-json_t *message_make(const char *cluster, const char *host, const json_t *events, const json_t *problems);
-char *message_mail(const json_t *message, const json_t *addresses); /* with its headers; mem_free() it */
+#define NOTIFY_MESSAGE_FIELDS(X) \
+	X(TEXT, cluster) X(TEXT, host) X(TEXT, subject) X(TEXT, text) X(LIST(notify_event), events)
+SCHEMA(notify_message, NOTIFY_MESSAGE_FIELDS);
+
+/* There is at least one event. Of the state's `problems` it names those that go on. */
+struct notify_message message_make(const char *cluster, const char *host,
+                                   const struct notify_event_list *events,
+                                   const struct tracked_problem_list *problems);
+const char *message_mail(const struct notify_message *message, const struct text_list *addresses); /* whole */

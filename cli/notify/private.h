@@ -2,7 +2,8 @@
 #pragma once
 
 #include "cli/commands/commands.h"
-#include "cli/notify/decide.h"
+#include "cli/notify/message.h"
+#include "cli/rpc/call.h"
 
 #define NOTIFY_PROGRAMS "notify.d" /* beside the configuration file */
 
@@ -13,23 +14,24 @@ struct failure {
 };
 
 /* --- settings.c --- */
-/* The verb "notify", with this step unless that is NULL. Takes over `args`. As ctl_ask_leader(). */
-MUST_CHECK int notify_step(struct ctl *c, const char *step, json_t *args, json_t **reply);
+/* As TRY_LEADER(), and repeats the step if the leader asks for that. */
+MUST_CHECK int notify_ask(struct ctl *c, const struct notify_order *in, struct notify_settings *out,
+                          struct admin_refusal *refusal);
 
 /* --- deliver_sys.c --- */
-/* A new object: the names of the programs in `dir`, each with "" or with why it must not be run. */
-json_t *deliver_find_programs(const char *dir);
+struct program_list deliver_find_programs(const char *dir);
 const char *deliver_mail_lacks(void); /* "", or why no mail can be sent */
 /* Both wait, for a minute at most. */
-bool deliver_mail(const json_t *addresses, const char *mail, struct failure *out);
-bool deliver_to_program(const char *dir, const char *name, const json_t *message, struct failure *out);
+bool deliver_mail(const struct text_list *addresses, const char *mail, struct failure *out);
+bool deliver_to_program(const char *dir, const char *name, const struct notify_message *message,
+                        struct failure *out);
 
-/* --- memory_sys.c: the state of decide.h, between looks --- */
+/* --- memory_sys.c: the state between looks --- */
 struct memory {
-	json_t *state;
+	struct notify_state state;
 	int64_t now; /* its clock, which stands still while the machine is off */
 	char *volatile_path, *lasting_path;
-	json_t *lasting; /* what has to outlast a reboot, as it was written last */
+	const char *lasting; /* what has to outlast a reboot, as it was written last */
 	int lock;
 };
 

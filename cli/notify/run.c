@@ -4,16 +4,19 @@
 #include "cli/cert/cert.h"
 #include "cli/commands/drill.h"
 #include "cli/host/system.h"
-#include "cli/notify/message.h"
 #include "common/admin/limits.h"
 #include "common/base/clock.h"
-#include "common/base/mem.h"
-#include "common/server/admin.h"
 
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#define DELIVERY_FIELDS(X) X(TEXT, way, DOC("mail, or a program")) X(TEXT, subject) X(TEXT, failure)
+SCHEMA(delivery, DELIVERY_FIELDS);
+#define NOTIFY_RESULT_FIELDS(X) \
+	X(FLAG, vote) X(LIST(delivery), deliveries) X(NUMBER, waiting, DOC("events that are not sent yet"))
+SCHEMA(notify_result, NOTIFY_RESULT_FIELDS);
 
 struct run {
 	struct ctl *c; /* its answers are escaped, also with --json */
@@ -22,10 +25,11 @@ struct run {
 	char host[256];
 	char *dir, *programs_dir;
 	struct memory memory;
-	json_t *cluster, *programs;
-	json_t *told;       /* the marks of what is mailed now */
-	json_t *deliveries; /* [{"way", "subject", "failure"}] */
-	bool votes, failed;
+	const struct notify_settings *cluster; /* NULL: the leader has given none */
+	struct program_list programs;
+	struct notify_order report; /* for the leader */
+	struct notify_result result;
+	bool failed;
 };
 
 /* 0: this machine has none. */
@@ -41,11 +45,6 @@ static server_id_t own_hint_server(const struct ctl *c)
 	return config_load_server(&server, file, NULL, SERVER_HINT, why, sizeof(why)) == 0 ? server.id : 0;
 }
 
-static const json_t *own_entry(const struct run *r)
-{
-	return ctl_entry(json_object_get(r->cluster, "voters"), r->id);
-}
-
 static bool has_vote_in_config(const struct run *r)
 {
 	for (unsigned i = 0; i < r->c->config->hints; i++)
@@ -57,15 +56,14 @@ static bool has_vote_in_config(const struct run *r)
 /* False: no leader answers. One before the end of the upgrade refuses, and programs are run all the same. */
 static bool ask_cluster(struct run *r)
 {
-	json_t *args = r->test ? json_pack("{s:I}", "id", (json_int_t)(clock_wall() / 1000)) : NULL;
-	const int rc = notify_step(r->c, r->test ? "test" : NULL, args, &r->cluster);
+	const struct notify_order test = {.step = NOTIFY_STEP_TEST, .id = (int64_t)(clock_wall() / 1000)};
+	struct notify_settings *cluster = arena_alloc(ctl_arena(), sizeof(*cluster));
+	struct admin_refusal refusal;
+	const int rc = notify_ask(r->c, r->test ? &test : NULL, cluster, &refusal);
 
 	if (rc == -EREMOTEIO && r->test)
-		fail("%s", ctl_text(r->cluster, "error"));
-	if (rc < 0) {
-		json_decref(r->cluster);
-		r->cluster = NULL;
-	}
+		fail("%s", refusal.error);
+	r->cluster = rc == 0 ? cluster : NULL;
 	return rc == 0 || rc == -EREMOTEIO;
 }
 
@@ -85,112 +83,92 @@ static struct cluster_status *whole_status(struct ctl *c)
 	return status;
 }
 
-static char *drill_in_words(const struct cluster_status *status)
+static const char *drill_in_words(const struct cluster_status *status)
 {
-	const json_t *last = json_object_get(status_section(status, "drill"), "last");
-	char *text = NULL;
+	char *text, *copy;
 	size_t len;
-	FILE *f = last ? open_memstream(&text, &len) : NULL;
+	FILE *f = status && status->drill.has.last ? open_memstream(&text, &len) : NULL;
 
-	if (f) {
-		drill_write_report(f, last);
-		CHECK(fclose(f) == 0);
-	}
-	return text;
+	if (!f)
+		return NULL;
+	drill_write_report(f, &status->drill.last);
+	CHECK(fclose(f) == 0);
+	copy = arena_text(ctl_arena(), text);
+	free(text);
+	return copy;
 }
 
 /* --- delivering --- */
 
-static bool is_mail(const char *way)
+/* "", or why that channel cannot even be tried. */
+static const char *lack_of(const struct run *r, const struct channel *channel)
 {
-	return strcmp(way, WAY_MAIL) == 0;
+	const struct notify_program *program = MAP_FIND(&r->programs, channel->name);
+
+	return channel_is_mail(channel) ? deliver_mail_lacks() : program ? program->unsafe : "";
 }
 
-/* "", or why that way cannot even be tried. */
-static const char *lack_of(const struct run *r, const char *way)
+static bool send_message(const struct run *r, const struct channel *channel,
+                         const struct notify_message *message, struct failure *out)
 {
-	return is_mail(way) ? deliver_mail_lacks() : ctl_text(r->programs, way);
-}
-
-static bool send_message(const struct run *r, const char *way, const json_t *message, struct failure *out)
-{
-	const json_t *addresses = json_object_get(r->memory.state, "mail");
-	char *mail;
-	bool good;
-
-	snprintf(out->brief, sizeof(out->brief), "%s", lack_of(r, way));
+	snprintf(out->brief, sizeof(out->brief), "%s", lack_of(r, channel));
 	if (out->brief[0])
 		return false;
-	if (!is_mail(way))
-		return deliver_to_program(r->programs_dir, way, message, out);
-	mail = message_mail(message, addresses);
-	good = deliver_mail(addresses, mail, out);
-	mem_free(mail);
-	return good;
+	if (!channel_is_mail(channel))
+		return deliver_to_program(r->programs_dir, channel->name, message, out);
+	return deliver_mail(&r->memory.state.mail, message_mail(message, &r->memory.state.mail), out);
 }
 
-static void deliver(struct run *r, const char *name)
+static void deliver(struct run *r, struct channel *channel)
 {
-	json_t *state = r->memory.state, *way = json_object_get(json_object_get(state, "ways"), name);
-	json_t *message =
-		message_make(r->c->config->name, r->host, way_events(way), json_object_get(state, "problems"));
+	const struct notify_message message =
+		message_make(r->c->config->name, r->host, &channel->events, &r->memory.state.problems);
 	struct failure failure = {0};
-	const bool good = send_message(r, name, message, &failure);
-	char *shown = is_mail(name) ? mem_printf("mail") : mem_printf("%s/%s", r->programs_dir, name);
+	const bool good = send_message(r, channel, &message, &failure), is_mail = channel_is_mail(channel);
 
-	if (good && is_mail(name))
-		r->told = way_marks(way);
-	way_done(way, r->memory.now, notify_minute(state), good ? NULL : failure.brief);
+	if (good && is_mail)
+		FIELD_SET(&r->report, told, channel_marks(channel));
+	channel_done(channel, r->memory.now, notify_minute(&r->memory.state), good ? NULL : failure.brief);
 	r->failed |= !good;
-	json_array_append_new(
-		r->deliveries,
-		json_pack("{s:o, s:s, s:o}", "way", admin_text(shown), "subject", ctl_text(message, "subject"),
-	                  "failure",
-	                  json_sprintf("%s%s%s", failure.brief, failure.said[0] ? ": " : "", failure.said)));
-	mem_free(shown);
-	json_decref(message);
+	LIST_NEW(ctl_arena(), &r->result.deliveries, .subject = message.subject,
+	         .way = is_mail ? "mail" : arena_printf(ctl_arena(), "%s/%s", r->programs_dir, channel->name),
+	         .failure = arena_printf(ctl_arena(), "%s%s%s", failure.brief, failure.said[0] ? ": " : "",
+	                                 failure.said));
 }
 
 static void look_and_deliver(struct run *r, bool led)
 {
-	struct cluster_status *status = led ? whole_status(r->c) : NULL;
-	char *drill = drill_in_words(status);
-	json_t *due, *name;
-	size_t i;
+	const struct cluster_status *status = led ? whole_status(r->c) : NULL;
+	struct channel_list due;
 
 	memory_tick(&r->memory);
-	due = notify_decide(r->memory.state, &(struct look){.now = r->memory.now,
-	                                                    .wall_ms = (int64_t)(clock_wall() / NSEC_MSEC),
-	                                                    .id = r->id,
-	                                                    .host = r->host,
-	                                                    .cluster = r->cluster,
-	                                                    .status = status,
-	                                                    .programs = r->programs,
-	                                                    .drill_report = drill,
-	                                                    .test = r->test});
+	due = notify_decide(&r->memory.state, &(struct look){.now = r->memory.now,
+	                                                     .wall_ms = (int64_t)(clock_wall() / NSEC_MSEC),
+	                                                     .id = r->id,
+	                                                     .host = r->host,
+	                                                     .cluster = r->cluster,
+	                                                     .status = status,
+	                                                     .programs = r->programs,
+	                                                     .drill_report = drill_in_words(status),
+	                                                     .test = r->test});
 	/* The mail first: a program may hang. */
-	json_array_foreach(due, i, name)
-		if (is_mail(json_string_value(name)))
-			deliver(r, WAY_MAIL);
-	json_array_foreach(due, i, name)
-		if (!is_mail(json_string_value(name)))
-			deliver(r, json_string_value(name));
-	json_decref(due);
-	free(drill);
+	FOR_EACH_IN(channel, &due)
+		if (channel_is_mail(channel))
+			deliver(r, channel);
+	FOR_EACH_IN(channel, &due)
+		if (!channel_is_mail(channel))
+			deliver(r, channel);
 }
 
 /* --- telling the leader --- */
 
 static const char *first_failure(const struct run *r)
 {
-	const char *name;
-	json_t *way;
-
-	json_object_foreach(json_object_get(r->memory.state, "ways"), name, way) {
-		if (*lack_of(r, name))
-			return lack_of(r, name);
-		if (*ctl_text(way, "failure"))
-			return ctl_text(way, "failure");
+	FOR_EACH_IN(channel, &r->memory.state.channels) {
+		if (*lack_of(r, channel))
+			return lack_of(r, channel);
+		if (*channel->failure)
+			return channel->failure;
 	}
 	return "";
 }
@@ -198,68 +176,56 @@ static const char *first_failure(const struct run *r)
 /* If this does not arrive, another voter mails the same. Without mail or failures nothing is written. */
 static void report(struct run *r, const char *failure)
 {
-	const json_t *own = own_entry(r), *age = json_object_get(own, "age_ms");
-	const bool mails = json_array_size(json_object_get(r->cluster, "mail")) > 0;
-	const bool is_due = mails && (!age || json_integer_value(age) > NOTIFY_REPORT_EVERY_MS);
-	json_t *reply = NULL;
+	const struct notify_voter *own = notify_find_voter(r->cluster, r->id);
+	const bool is_due =
+		own && r->cluster->mail.n > 0 && (!own->has.age_ms || own->age_ms > NOTIFY_REPORT_EVERY_MS);
+	struct admin_refusal refusal;
 
-	if (!own || (!is_due && json_array_size(r->told) == 0 && ctl_is(own, "failure", failure)))
+	if (!own || (!is_due && r->report.told.n == 0 && strcmp(own->failure, failure) == 0))
 		return;
-	if (notify_step(
-		    r->c, "report",
-		    json_pack("{s:I, s:s, s:O*}", "id", (json_int_t)r->id, "failure", failure, "told", r->told),
-		    &reply) == -EREMOTEIO)
-		fail("the leader does not take this machine's report: %s", ctl_text(reply, "error"));
-	json_decref(reply);
+	r->report.step = NOTIFY_STEP_REPORT;
+	r->report.id = r->id;
+	FIELD_SET(&r->report, failure, failure);
+	if (notify_ask(r->c, &r->report, &(struct notify_settings){0}, &refusal) == -EREMOTEIO)
+		fail("the leader does not take this machine's report: %s", refusal.error);
 }
 
 /* --- the whole --- */
 
-static size_t count_waiting(const json_t *state)
+/* The lock comes before the question, or its answer might be outdated. */
+static void look_locked(struct run *r)
 {
-	const char *name;
-	size_t n = 0;
-	json_t *way;
-
-	json_object_foreach(json_object_get(state, "ways"), name, way)
-		n = MAX(n, json_object_size(way_events(way)));
-	return n;
-}
-
-/* Returns how many events wait. The lock comes before the question, or its answer might be outdated. */
-static size_t take_turn(struct run *r)
-{
-	json_t *state = r->memory.state;
+	struct notify_state *state = &r->memory.state;
 	const bool led = ask_cluster(r);
 	bool saved;
 
-	r->votes = notify_take_vote(state, r->cluster, r->id, has_vote_in_config(r));
+	r->result.vote = notify_take_vote(state, r->cluster, r->id, has_vote_in_config(r));
 	r->programs = deliver_find_programs(r->programs_dir);
 	notify_take_settings(state, r->cluster);
-	if (r->votes && json_array_size(json_object_get(state, "mail")) + json_object_size(r->programs) > 0)
+	if (r->result.vote && state->mail.n + r->programs.n > 0)
 		look_and_deliver(r, led);
 	else if (r->cluster)
-		json_object_clear(state);
+		*state = (struct notify_state){0};
 	saved = memory_save(&r->memory);
 	r->failed |= !saved;
 	report(r, *first_failure(r) || saved ? first_failure(r) : "it cannot save what it has sent");
-	return count_waiting(state);
+	FOR_EACH_IN(channel, &state->channels)
+		r->result.waiting = MAX(r->result.waiting, channel->events.n);
 }
 
 static void print_result(const struct run *r)
 {
-	const size_t others = json_array_size(json_object_get(r->cluster, "voters")) - (own_entry(r) != NULL);
-	const json_t *one;
-	size_t i;
+	const bool others =
+		r->cluster && r->cluster->voters.n > (notify_find_voter(r->cluster, r->id) ? 1u : 0u);
 
-	json_array_foreach(r->deliveries, i, one)
-		if (*ctl_text(one, "failure"))
-			fail("not sent by %s: %s", ctl_text(one, "way"), ctl_text(one, "failure"));
+	FOR_EACH_IN(one, &r->result.deliveries)
+		if (*one->failure)
+			fail("not sent by %s: %s", one->way, one->failure);
 		else
-			printf("sent by %s: %s\n", ctl_text(one, "way"), ctl_text(one, "subject"));
-	if (r->test && !r->votes)
+			printf("sent by %s: %s\n", one->way, one->subject);
+	if (r->test && !r->result.vote)
 		puts("this machine has no vote, and sends nothing");
-	else if (r->test && json_array_size(r->deliveries) == 0)
+	else if (r->test && r->result.deliveries.n == 0)
 		puts("this machine has no program to run, and no addresses: distcloud notify set sets them");
 	if (r->test && others)
 		puts("the machines of the other voters send theirs within a minute; "
@@ -269,47 +235,32 @@ static void print_result(const struct run *r)
 /* A test that nobody can have sent has not passed. */
 static bool is_in_vain(const struct run *r)
 {
-	return r->test && json_array_size(r->deliveries) == 0 && (r->votes || !r->cluster);
+	return r->test && r->result.deliveries.n == 0 && (r->result.vote || !r->cluster);
 }
 
 static enum ctl_exit look_once(struct ctl *c, bool test)
 {
-	struct run r = {.c = c, .test = test, .id = own_hint_server(c), .deliveries = json_array()};
-	char *path = mem_printf("%s", c->config_path);
+	struct run r = {.c = c, .test = test, .id = own_hint_server(c)};
 	const bool json = c->json;
-	enum ctl_exit code = CTL_OK;
-	size_t waiting = 0;
 
 	c->json = false;
-	r.dir = dirname(path);
-	r.programs_dir = mem_printf("%s/" NOTIFY_PROGRAMS, r.dir);
+	r.dir = dirname(arena_text(ctl_arena(), c->config_path));
+	r.programs_dir = arena_printf(ctl_arena(), "%s/" NOTIFY_PROGRAMS, r.dir);
 	if (c->config->machine[0] || gethostname(r.host, sizeof(r.host) - 1) < 0)
 		snprintf(r.host, sizeof(r.host), "%s", c->config->machine);
 	if (!r.id && test) {
 		(void)ask_cluster(&r);
 	} else if (r.id && memory_open(&r.memory, r.dir, c->config->cluster, r.id)) {
-		waiting = take_turn(&r);
+		look_locked(&r);
 		memory_close(&r.memory);
 	} else if (r.id) {
-		code = CTL_FAILED;
+		return CTL_FAILED;
 	}
-	if (code == CTL_OK && json) {
-		json_t *o = json_pack("{s:b, s:O, s:I}", "vote", r.votes, "deliveries", r.deliveries, "waiting",
-		                      (json_int_t)waiting);
-
-		code = ctl_print_json(o);
-		json_decref(o);
-	} else if (code == CTL_OK) {
+	if (!json)
 		print_result(&r);
-	}
-	code = code == CTL_OK && (r.failed || is_in_vain(&r)) ? CTL_DEGRADED : code;
-	json_decref(r.deliveries);
-	json_decref(r.told);
-	json_decref(r.programs);
-	json_decref(r.cluster);
-	mem_free(r.programs_dir);
-	mem_free(path);
-	return code;
+	else if (PRINT_JSON(notify_result, &r.result) != CTL_OK)
+		return CTL_FAILED;
+	return r.failed || is_in_vain(&r) ? CTL_DEGRADED : CTL_OK;
 }
 
 static enum ctl_exit ctl_notify_run(struct ctl *c, const char *unused UNUSED)
@@ -330,6 +281,8 @@ const struct command command_notify_run = {
 		"what is due. Elsewhere it does nothing. distcloud-notify.timer calls it every 30 s; without\n"
 		"systemd, let cron call it every minute. Exit code 1 if a delivery has failed.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results =
+		RESULTS({schema_notify_result, NULL}, {schema_notify_message, "A program in notify.d reads"}),
 	.run = ctl_notify_run,
 };
 
@@ -341,5 +294,6 @@ const struct command command_notify_test = {
 		"has a vote, and within a minute from the machines of the other voters. Exit code 1 if a\n"
 		"delivery from this machine fails, or if it has nobody to tell.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(notify_result),
 	.run = ctl_notify_test,
 };

@@ -5,7 +5,6 @@
 #include "common/admin/limits.h"
 #include "common/admin/mail_address.h"
 #include "common/base/clock.h"
-#include "common/server/admin.h"
 
 #include <stdio.h>
 
@@ -13,83 +12,70 @@
 
 static const struct command_option option_after = {.name = "after", .has_value = true};
 
-int notify_step(struct ctl *c, const char *step, json_t *args, json_t **reply)
+int notify_ask(struct ctl *c, const struct notify_order *in, struct notify_settings *out,
+               struct admin_refusal *refusal)
 {
 	const nsec_t end = clock_boottime() + c->timeout;
 	int rc;
 
-	if (step)
-		admin_put_text(args, "step", step);
-	while ((rc = ctl_ask_leader(c, "notify", args, reply)) == -EREMOTEIO &&
-	       ctl_is(*reply, "code", "MOVED") && clock_boottime() < end) {
-		json_decref(*reply);
-		*reply = NULL;
+	while ((rc = TRY_LEADER(c, notify, in, out, refusal)) == -EREMOTEIO &&
+	       strcmp(refusal->code, "MOVED") == 0 && clock_boottime() < end)
 		ask_pause(c->ask, AGAIN_AFTER);
-	}
-	json_decref(args);
 	return rc;
 }
 
-static const char *cell_state(const json_t *voter, const char *key UNUSED)
+static const char *cell_state(const void *row)
 {
-	const json_t *age = json_object_get(voter, "age_ms");
+	const struct notify_voter *voter = row;
 
-	if (!notify_flag(voter, "heard"))
+	if (!voter->heard)
 		return "its hint server is down";
-	if (*ctl_text(voter, "failure"))
-		return cell_printf("fails: %s", ctl_text(voter, "failure"));
-	if (json_integer_value(age) > 2 * NOTIFY_REPORT_EVERY_MS)
+	if (*voter->failure)
+		return cell_printf("fails: %s", voter->failure);
+	if (voter->age_ms > 2 * NOTIFY_REPORT_EVERY_MS)
 		return "has stopped looking for problems";
-	return age ? "ok" : "has not looked for problems yet";
+	return voter->has.age_ms ? "ok" : "has not looked for problems yet";
 }
 
-static const struct column columns[] = {
-	{"VOTER", 6, 2, cell_number, "id"},
-	{"MACHINE", -16, 1, ctl_text, "host"},
-	{"STATE", 0, 0, cell_state, NULL},
+static const struct table_column columns[] = {
+	{"VOTER", 6, 2, CELL(notify_voter, id)},
+	{"MACHINE", -16, 1, CELL(notify_voter, host)},
+	{"STATE", 0, 0, .cell = cell_state},
 	{0},
 };
 
-static void print_settings(const json_t *cluster)
+static void print_settings(const struct notify_settings *cluster)
 {
-	const json_t *mail = json_object_get(cluster, "mail"), *one;
-	const nsec_t after = notify_number(cluster, "after_s") * NSEC_SEC;
+	const nsec_t after = cluster->after_s * NSEC_SEC;
 	char time[3][TIME_TEXT_BYTES];
-	size_t i;
 
 	printf("mail:  ");
-	json_array_foreach(mail, i, one)
-		printf(" %s", json_string_value(one));
+	FOR_EACH_IN(address, &cluster->mail)
+		printf(" %s", address);
 	printf("%s\nafter:  %s if critical, %s for an error, %s for a warning\n",
-	       i ? "" : " nobody; distcloud notify set ADDRESS sets that", time_format(after / 5, time[0]),
-	       time_format(after, time[1]), time_format(after * 3, time[2]));
+	       cluster->mail.n ? "" : " nobody; distcloud notify set ADDRESS sets that",
+	       time_format(after / 5, time[0]), time_format(after, time[1]), time_format(after * 3, time[2]));
 }
 
-static enum ctl_exit order(struct ctl *c, const char *step, json_t *args)
+/* `change` may be NULL. */
+static enum ctl_exit order(struct ctl *c, const struct notify_order *change)
 {
-	json_t *cluster = NULL;
-	const int rc = notify_step(c, step, args, &cluster);
-	const bool mails = json_array_size(json_object_get(cluster, "mail")) > 0;
-	enum ctl_exit code = rc == 0 ? CTL_OK : CTL_FAILED;
+	struct notify_settings cluster;
+	struct admin_refusal refusal;
+	const int rc = notify_ask(c, change, &cluster, &refusal);
 
-	json_object_del(cluster, "told");
-	json_object_del(cluster, "test");
-	if (rc == -EREMOTEIO) {
-		fail("%s", ctl_text(cluster, "error"));
-	} else if (rc == 0 && c->json) {
-		code = ctl_print_json(cluster);
-	} else if (rc == 0) {
-		print_settings(cluster);
-		if (mails && step)
-			puts("each voter's machine needs a sendmail that delivers; "
-			     "distcloud notify test tries them");
-		if (mails && !step) {
-			putchar('\n');
-			table_print(columns, json_object_get(cluster, "voters"));
-		}
+	if (rc < 0)
+		return rc == -EREMOTEIO ? fail_with(CTL_FAILED, "%s", refusal.error) : CTL_FAILED;
+	if (c->json)
+		return PRINT_JSON(notify_settings, &cluster);
+	print_settings(&cluster);
+	if (cluster.mail.n > 0 && change)
+		puts("each voter's machine needs a sendmail that delivers; distcloud notify test tries them");
+	if (cluster.mail.n > 0 && !change) {
+		putchar('\n');
+		table_print_list(columns, &cluster.voters);
 	}
-	json_decref(cluster);
-	return code;
+	return CTL_OK;
 }
 
 static bool read_after(const struct ctl *c, nsec_t *out)
@@ -119,26 +105,26 @@ static const char *check_set(const struct ctl *c)
 	return NULL;
 }
 
-static enum ctl_exit ctl_notify_set(struct ctl *c, const char *first)
+static enum ctl_exit ctl_notify_set(struct ctl *c, const char *first UNUSED)
 {
-	json_t *args = first ? json_pack("{s:[]}", "mail") : json_object();
+	struct notify_order change = {.step = NOTIFY_STEP_SET};
 	nsec_t after;
 
 	for (char **address = c->arguments; *address; address++)
-		json_array_append_new(json_object_get(args, "mail"), json_string(*address));
+		LIST_APPEND(ctl_arena(), &change.mail, *address);
 	if (ctl_has(c, &option_after) && read_after(c, &after))
-		notify_put(args, "after_s", after / NSEC_SEC);
-	return order(c, "set", args);
+		change.after_s = after / NSEC_SEC;
+	return order(c, &change);
 }
 
 static enum ctl_exit ctl_notify_unset(struct ctl *c, const char *unused UNUSED)
 {
-	return order(c, "set", json_pack("{s:[]}", "mail"));
+	return order(c, &(struct notify_order){.step = NOTIFY_STEP_SET, .has.mail = true});
 }
 
 static enum ctl_exit ctl_notify_show(struct ctl *c, const char *unused UNUSED)
 {
-	return order(c, NULL, NULL);
+	return order(c, NULL);
 }
 
 const struct command command_notify_set = {
@@ -154,6 +140,7 @@ const struct command command_notify_set = {
 	.options = OPTIONS(&option_after),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = check_set,
+	.results = RESULT(notify_settings),
 	.run = ctl_notify_set,
 };
 
@@ -163,6 +150,7 @@ const struct command command_notify_unset = {
 	.help = "usage: distcloud notify unset\n\n"
 		"Removes the cluster's mail addresses. The programs in /etc/distcloud/notify.d go on.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(notify_settings),
 	.run = ctl_notify_unset,
 };
 
@@ -172,5 +160,6 @@ const struct command command_notify_show = {
 	.help = "usage: distcloud notify show\n\n"
 		"Shows the mail addresses, the delays, and what each voter's machine has reported last.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
+	.results = RESULT(notify_settings),
 	.run = ctl_notify_show,
 };

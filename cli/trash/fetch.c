@@ -61,48 +61,18 @@ enum ctl_exit trash_run(struct ctl *c, const char *given,
 	return code;
 }
 
-json_t *trash_ask(struct ctl *c, const char *verb, json_t *args)
+bool trash_fetch(struct ctl *c, const char *path, struct trash_page *out)
 {
-	json_t *answer = NULL;
-	const int rc = ctl_ask_leader(c, verb, args, &answer);
+	struct trash_query query = {.path = path};
+	struct trash_page page;
 
-	json_decref(args);
-	if (rc == 0)
-		return answer;
-	if (rc == -EREMOTEIO)
-		fail("%s", ctl_text(answer, "error"));
-	json_decref(answer);
-	return NULL;
-}
-
-json_t *trash_fetch(struct ctl *c, const char *path)
-{
-	json_t *all = trash_ask(c, "trash-list", ctl_path_args(path ? path : "/"));
-
-	while (json_object_get(all, "next")) {
-		json_t *args = ctl_path_args(path ? path : "/"), *page;
-
-		(void)json_object_set(args, "after", json_object_get(all, "next"));
-		(void)json_object_del(all, "next");
-		page = trash_ask(c, "trash-list", args);
-		if (!page) {
-			json_decref(all);
-			return NULL;
-		}
-		(void)json_array_extend(json_object_get(all, "entries"), json_object_get(page, "entries"));
-		if (json_object_get(page, "next"))
-			(void)json_object_set(all, "next", json_object_get(page, "next"));
-		json_decref(page);
+	if (!CALL_LEADER(c, trash_list, &query, out))
+		return false;
+	for (query.after = out->next; query.after.n > 0; query.after = page.next) {
+		if (!CALL_LEADER(c, trash_list, &query, &page))
+			return false;
+		FOR_EACH_IN(entry, &page.entries)
+			LIST_APPEND(ctl_arena(), &out->entries, entry);
 	}
-	return all;
-}
-
-json_t *trash_public_row(const json_t *row)
-{
-	static const char *const inner[] = {"depth", "index", "directory_deleted", "superseded", "taken"};
-	json_t *o = json_deep_copy(row);
-
-	for (unsigned i = 0; i < ARRAY_LEN(inner); i++)
-		(void)json_object_del(o, inner[i]);
-	return o;
+	return true;
 }

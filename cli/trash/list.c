@@ -3,7 +3,9 @@
 
 #include "cli/output/table.h"
 
-#include <stdlib.h>
+#define TRASH_LISTING_FIELDS(X) \
+	X(NUMBER, keep_s, DOC("0: it is off")) X(NUMBER, bytes) X(LIST(trash_entry), entries)
+SCHEMA(trash_listing, TRASH_LISTING_FIELDS);
 
 static void print_sum(const char *head, uint64_t entries, uint64_t bytes, uint64_t keep_s)
 {
@@ -23,63 +25,63 @@ void trash_print_status(const struct cluster_status *status)
 		print_sum("trash:    ", status->trash_entries, status->trash_bytes, status->trash_keep_s);
 }
 
-static const char *cell_time(const json_t *row, const char *key)
+static const char *cell_deleted(const void *row)
 {
-	return date_text(DATE_SECOND, ctl_number(row, key));
+	return date_text(DATE_SECOND, ((const struct trash_entry *)row)->deleted_ms);
 }
 
-static const char *cell_left(const json_t *row, const char *key)
+static const char *cell_left(const void *row)
 {
-	return row_has(row, "open") ? "open" : age_text(AGE_COMPACT, ctl_number(row, key));
+	const struct trash_entry *e = row;
+
+	return e->open ? "open" : age_text(AGE_COMPACT, e->left_s);
 }
 
-static const struct column columns[] = {
-	{"ID", -19, 2, cell_number, "id"},   {"DELETED", -19, 2, cell_time, "deleted_ms"},
-	{"LEFT", 6, 2, cell_left, "left_s"}, {"TYPE", -9, 2, ctl_text, "type"},
-	{"SIZE", 10, 2, cell_size, "size"},  {"SPACE", 10, 2, cell_size, "bytes"},
-	{"PATH", 0, 0, ctl_text, "path"},    {0},
+static const char *cell_type(const void *row)
+{
+	return FIELD_TEXT_OF(trash_entry, row, type);
+}
+
+static const struct table_column columns[] = {
+	{"ID", -19, 2, CELL(trash_entry, id)},
+	{"DELETED", -19, 2, .cell = cell_deleted},
+	{"LEFT", 6, 2, .cell = cell_left},
+	{"TYPE", -9, 2, .cell = cell_type},
+	{"SIZE", 10, 2, CELL_SIZE(trash_entry, size)},
+	{"SPACE", 10, 2, CELL_SIZE(trash_entry, bytes)},
+	{"PATH", 0, 0, CELL(trash_entry, path)},
+	{0},
 };
 
 static int by_path(const void *a, const void *b)
 {
-	const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-	const int order = strcmp(ctl_text(x, "path"), ctl_text(y, "path"));
-	const uint64_t i = ctl_number(x, "index"), k = ctl_number(y, "index");
+	const struct trash_entry *x = a, *y = b;
+	const int order = strcmp(x->path, y->path);
 
-	return order ? order : (i < k) - (i > k);
+	return order ? order : (x->index < y->index) - (x->index > y->index);
 }
 
 static enum ctl_exit list(struct ctl *c, const char *given UNUSED, const char *path)
 {
-	json_t *all = trash_fetch(c, path), *chosen = all ? choose_to_purge(all, 0) : NULL, *rows, *o, **sorted;
-	const size_t n = json_array_size(chosen);
-	enum ctl_exit code = CTL_OK;
-	uint64_t bytes = 0;
+	struct trash_listing listing = {0};
+	struct trash_nodes chosen;
+	struct trash_page all;
 
-	if (!all)
+	if (!trash_fetch(c, path, &all))
 		return CTL_FAILED;
-	sorted = mem_new_array(n + 1, sizeof(json_t *));
-	for (size_t i = 0; i < n; i++)
-		sorted[i] = json_array_get(chosen, i);
-	qsort(sorted, n, sizeof(json_t *), by_path);
-	rows = json_array();
-	for (size_t i = 0; i < n; i++) {
-		(void)json_array_append_new(rows, trash_public_row(sorted[i]));
-		bytes += ctl_number(sorted[i], "bytes");
+	listing.keep_s = all.keep_s;
+	chosen = choose_to_purge(&all, 0);
+	FOR_EACH_IN(node, &chosen) {
+		LIST_APPEND(ctl_arena(), &listing.entries, node->entry);
+		listing.bytes += node->entry->bytes;
 	}
-	o = json_pack("{s:o, s:I, s:I}", "entries", rows, "bytes", (json_int_t)bytes, "keep_s",
-	              (json_int_t)ctl_number(all, "keep_s"));
+	list_sort(&listing.entries, by_path);
 	if (c->json)
-		code = ctl_print_json(o);
-	else if (n > 0)
-		table_print(columns, rows);
-	if (!c->json)
-		print_sum("", n, bytes, ctl_number(all, "keep_s"));
-	mem_free(sorted);
-	json_decref(o);
-	json_decref(chosen);
-	json_decref(all);
-	return code;
+		return PRINT_JSON(trash_listing, &listing);
+	if (chosen.n > 0)
+		table_print_list(columns, &listing.entries);
+	print_sum("", chosen.n, listing.bytes, listing.keep_s);
+	return CTL_OK;
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -101,5 +103,6 @@ const struct command command_trash_list = {
 	.summary = "what was deleted, and can be restored",
 	.help = help,
 	.arguments_max = 1,
+	.results = RESULT(trash_listing),
 	.run = run,
 };

@@ -1,15 +1,14 @@
-/* The inside of trash/. A row is an entry of the verb "trash-list". */
+/* The inside of trash/. */
 #pragma once
 
 #include "cli/base/command.h"
 #include "cli/output/output.h"
-#include "cli/rpc/rpc.h"
+#include "cli/rpc/call.h"
 #include "cli/trash/trash.h"
+#include "common/admin/verbs/trash.h"
 #include "common/base/mem.h"
 
 #include <stdio.h>
-
-#define TRASH_IDS_MAX 256 /* in one order */
 
 /* --- fetch.c --- */
 extern const struct command_option option_trash_id;
@@ -18,27 +17,24 @@ uint64_t trash_id(const struct ctl *c); /* 0: none is given */
 /* Checks that root calls, and gives run() the path from the datastore's root; "/" if none is given. */
 enum ctl_exit trash_run(struct ctl *c, const char *given,
                         enum ctl_exit (*run)(struct ctl *c, const char *given, const char *path));
-/* Asks the leader. Takes over `args`. NULL, with a message: there is no answer, or a refusal. */
-json_t *trash_ask(struct ctl *c, const char *verb, json_t *args);
-json_t *trash_public_row(const json_t *row); /* a new one with the documented keys */
+/* All pages of the list as one, for a path from the datastore's root. */
+bool trash_fetch(struct ctl *c, const char *path, struct trash_page *out);
 
-static inline int row_depth(const json_t *row) /* levels below the path that was asked for */
-{
-	return (int)json_integer_value(json_object_get(row, "depth"));
-}
+/* --- choose.c --- */
 
-static inline bool row_has(const json_t *row, const char *flag)
-{
-	return json_is_true(json_object_get(row, flag));
-}
-
-/* --- choose.c, which is pure. The results are new arrays of the list's rows. --- */
+struct trash_node {
+	struct trash_entry *entry;
+	struct trash_node *directory; /* NULL: the list does not have it */
+	bool chosen;
+	/* Its path leads to another guest now: to a directory that was made again, and has a file with the name
+	 * of one of its own. */
+	bool reused;
+	bool stays; /* in the trash, although it was chosen */
+};
+DEFINE_LIST(trash_nodes, struct trash_node);
 
 /* What a restore brings back, in that order: directories from the top down, snapshots, other files. */
-json_t *choose_to_restore(const json_t *list, uint64_t id);
-/* The ids, as keys, of the chosen directories whose path leads to another guest now: to a directory that was
- * made again, and has a file with the name of one of theirs. */
-json_t *choose_reused(const json_t *chosen);
+struct trash_nodes choose_to_restore(const struct trash_page *list, uint64_t id);
 /* All at and below the path, or the one with that id and what was in it; directories after their entries. */
-json_t *choose_to_purge(const json_t *list, uint64_t id);
-bool same_step(const json_t *a, const json_t *b); /* one order may restore both */
+struct trash_nodes choose_to_purge(const struct trash_page *list, uint64_t id);
+bool same_step(const struct trash_entry *a, const struct trash_entry *b); /* one order may restore both */

@@ -2,6 +2,7 @@
  * trash's time is shortened. */
 #include "cli/trash/private.h"
 
+#include "common/admin/verbs/policy.h"
 #include "common/base/clock.h"
 
 #define CLOSED_WITHIN (5 * NSEC_SEC) /* the leader has to ask who has a deleted file open */
@@ -9,71 +10,61 @@
 #define NAMED_MAX 20
 #define SOON_S 3600 /* so that 7m for 7d is asked about, too */
 
-static size_t count_open(const json_t *rows)
-{
-	const json_t *row;
-	size_t i, n = 0;
+#define PURGE_RESULT_FIELDS(X) \
+	X(NUMBER, purged, DOC("entries")) X(NUMBER, bytes) X(NUMBER, open, DOC("entries that stay for that"))
+SCHEMA(purge_result, PURGE_RESULT_FIELDS);
 
-	json_array_foreach(rows, i, row)
-		n += row_has(row, "open");
+static size_t count_open(const struct trash_nodes *nodes)
+{
+	size_t n = 0;
+
+	FOR_EACH_IN(node, nodes)
+		n += node->entry->open;
 	return n;
 }
 
-/* Returns the chosen rows, or NULL. */
-static json_t *fetch_closed(struct ctl *c, const char *path, uint64_t *seen)
+static const char *path_shown(const struct ctl *c, const struct trash_entry *e)
 {
-	const nsec_t end = clock_boottime() + CLOSED_WITHIN;
-
-	for (;;) {
-		json_t *all = trash_fetch(c, path), *chosen = all ? choose_to_purge(all, trash_id(c)) : NULL;
-
-		*seen = ctl_number(all, "seen");
-		json_decref(all);
-		if (count_open(chosen) == 0 || clock_boottime() >= end)
-			return chosen;
-		json_decref(chosen);
-		ask_pause(c->ask, ASK_EVERY);
-	}
-}
-
-static const char *path_shown(const struct ctl *c, const json_t *row)
-{
-	return c->json ? ctl_shown(ctl_text(row, "path")) : ctl_text(row, "path");
+	return c->json ? ctl_shown(e->path) : e->path;
 }
 
 /* Without the open ones, and the directories that stay for them. Entries come before their directories. */
-static json_t *leave_open(const struct ctl *c, const json_t *chosen)
+static struct trash_entry_list leave_open(const struct ctl *c, const struct trash_nodes *chosen)
 {
-	json_t *rows = json_array(), *staying = json_object(), *row;
-	char key[24];
-	size_t i;
+	struct trash_entry_list rows = {0};
 
-	json_array_foreach(chosen, i, row) {
-		snprintf(key, sizeof(key), "%" PRIu64, ctl_number(row, "id"));
-		if (!row_has(row, "open") && !json_object_get(staying, key)) {
-			(void)json_array_append(rows, row);
-			continue;
-		}
-		snprintf(key, sizeof(key), "%" PRIu64, ctl_number(row, "directory"));
-		(void)json_object_set_new(staying, key, json_true());
-		if (row_has(row, "open"))
-			fail("%s is still open, and stays; end the program that has it "
-			     "(lsof +L1)",
-			     path_shown(c, row));
+	FOR_EACH_IN(node, chosen) {
+		if (!node->entry->open && !node->stays)
+			LIST_APPEND(ctl_arena(), &rows, node->entry);
+		else if (node->directory)
+			node->directory->stays = true;
+		if (node->entry->open)
+			ctl_warn("%s is still open, and stays; end the program that has it (lsof +L1)",
+			         path_shown(c, node->entry));
 	}
-	json_decref(staying);
 	return rows;
 }
 
-static bool consent(const struct ctl *c, const json_t *rows, uint64_t bytes, const char *when)
+static uint64_t bytes_of(const struct trash_entry_list *rows)
+{
+	uint64_t bytes = 0;
+
+	FOR_EACH_IN(e, rows)
+		bytes += e->bytes;
+	return bytes;
+}
+
+static bool consent(const struct ctl *c, const struct trash_entry_list *rows, const char *when)
 {
 	FILE *out = c->json ? stderr : stdout;
-	const size_t n = json_array_size(rows);
+	const size_t n = rows->n;
 
+	if (n == 0)
+		return true;
 	fprintf(out, "This deletes %zu %s of the trash, with %s, for good%s:\n", n,
-	        n == 1 ? "entry" : "entries", ctl_size_text(bytes), when);
+	        n == 1 ? "entry" : "entries", ctl_size_text(bytes_of(rows)), when);
 	for (size_t i = 0; i < MIN(n, (size_t)NAMED_MAX); i++)
-		fprintf(out, "- %s\n", path_shown(c, json_array_get(rows, n - 1 - i)));
+		fprintf(out, "- %s\n", path_shown(c, rows->at[n - 1 - i]));
 	if (n > NAMED_MAX)
 		fprintf(out, "- and %zu more\n", n - NAMED_MAX);
 	return ctl_confirm(c);
@@ -82,102 +73,80 @@ static bool consent(const struct ctl *c, const json_t *rows, uint64_t bytes, con
 /* The time of a file that is open has not begun. */
 static enum ctl_exit ask_for_shorter(struct ctl *c, uint64_t keep_s)
 {
-	json_t *all = trash_fetch(c, NULL), *chosen, *rows, *row;
-	uint64_t bytes = 0;
-	bool agreed;
-	size_t i;
+	struct trash_entry_list rows = {0};
+	struct trash_nodes chosen;
+	struct trash_page all;
 
-	if (!all)
+	if (!trash_fetch(c, "/", &all))
 		return CTL_FAILED;
-	chosen = choose_to_purge(all, 0);
-	rows = json_array();
-	json_array_foreach(chosen, i, row) {
-		const uint64_t age_s =
-			row_has(row, "open") ? 0 : ctl_number(all, "keep_s") - ctl_number(row, "left_s");
+	chosen = choose_to_purge(&all, 0);
+	FOR_EACH_IN(node, &chosen) {
+		const uint64_t age_s = node->entry->open ? 0 : all.keep_s - node->entry->left_s;
 
-		if (age_s + SOON_S < keep_s)
-			continue;
-		bytes += ctl_number(row, "bytes");
-		(void)json_array_append(rows, row);
+		if (age_s + SOON_S >= keep_s)
+			LIST_APPEND(ctl_arena(), &rows, node->entry);
 	}
-	agreed = json_array_size(rows) == 0 || consent(c, rows, bytes, keep_s ? ", now or within an hour" : "");
-	json_decref(rows);
-	json_decref(chosen);
-	json_decref(all);
-	return agreed ? CTL_OK : CTL_DEGRADED;
+	return consent(c, &rows, keep_s ? ", now or within an hour" : "") ? CTL_OK : CTL_DEGRADED;
 }
 
 enum ctl_exit trash_confirm_time(struct ctl *c, uint64_t keep_s)
 {
-	json_t *policy;
-	bool shorter;
+	policy_reply_t policy;
 
 	if (ctl_has(c, &option_yes))
 		return CTL_OK;
-	policy = trash_ask(c, "policy", json_object());
-	if (!policy)
+	if (!CALL_LEADER(c, policy, &(policy_request_t){0}, &policy))
 		return CTL_FAILED;
-	shorter = keep_s < ctl_number(policy, "trash_s");
-	json_decref(policy);
-	return shorter ? ask_for_shorter(c, keep_s) : CTL_OK;
+	return keep_s < policy.trash_s ? ask_for_shorter(c, keep_s) : CTL_OK;
 }
 
-static bool purge_all(struct ctl *c, const json_t *rows, uint64_t seen)
+static bool purge_all(struct ctl *c, const struct trash_entry_list *rows, uint64_t seen)
 {
-	for (size_t i = 0; i < json_array_size(rows);) {
-		json_t *ids = json_array(), *answer;
+	for (size_t i = 0; i < rows->n;) {
+		struct trash_order order = {.seen = seen};
 
-		while (i < json_array_size(rows) && json_array_size(ids) < TRASH_IDS_MAX)
-			(void)json_array_append(ids, json_object_get(json_array_get(rows, i++), "id"));
-		answer = trash_ask(c, "trash-purge",
-		                   json_pack("{s:o, s:I}", "ids", ids, "seen", (json_int_t)seen));
-		if (!answer)
+		while (i < rows->n && order.ids.n < TRASH_IDS_MAX)
+			numbers_append(ctl_arena(), &order.ids, rows->at[i++]->id);
+		if (!CALL_LEADER(c, trash_purge, &order, &(struct no_fields){0}))
 			return false;
-		json_decref(answer);
 	}
 	return true;
 }
 
-static enum ctl_exit report(const struct ctl *c, size_t purged, uint64_t bytes, size_t open)
+static enum ctl_exit purge_chosen(struct ctl *c, const struct trash_nodes *chosen, uint64_t seen)
 {
-	json_t *o = json_pack("{s:I, s:I, s:I}", "purged", (json_int_t)purged, "bytes", (json_int_t)bytes,
-	                      "open", (json_int_t)open);
-	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
+	const struct trash_entry_list rows = leave_open(c, chosen);
+	const struct purge_result r = {.purged = rows.n, .bytes = bytes_of(&rows), .open = count_open(chosen)};
 
-	json_decref(o);
-	if (!c->json && purged > 0)
-		printf("%zu %s purged; the space is freed in the background\n", purged,
-		       purged == 1 ? "entry is" : "entries are");
+	if (!consent(c, &rows, ""))
+		return CTL_DEGRADED;
+	if (!purge_all(c, &rows, seen) || (c->json && PRINT_JSON(purge_result, &r) != CTL_OK))
+		return CTL_FAILED;
+	if (!c->json && rows.n > 0)
+		printf("%zu %s purged; the space is freed in the background\n", rows.n,
+		       rows.n == 1 ? "entry is" : "entries are");
 	else if (!c->json)
 		puts("nothing is purged");
-	return code == CTL_OK && open > 0 ? CTL_DEGRADED : code;
+	return r.open > 0 ? CTL_DEGRADED : CTL_OK;
 }
 
 static enum ctl_exit purge(struct ctl *c, const char *given, const char *path)
 {
-	uint64_t seen, bytes = 0;
-	json_t *chosen = fetch_closed(c, path, &seen), *rows, *row;
-	enum ctl_exit code;
-	size_t i;
+	for (const nsec_t end = clock_boottime() + CLOSED_WITHIN;; ask_pause(c->ask, ASK_EVERY)) {
+		CTL_ARENA_SCOPE;
+		struct trash_nodes chosen;
+		struct trash_page all;
 
-	if (!chosen)
-		return CTL_FAILED;
-	rows = leave_open(c, chosen);
-	json_array_foreach(rows, i, row)
-		bytes += ctl_number(row, "bytes");
-	if (json_array_size(chosen) == 0 && c->arguments[0]) {
-		fail("%s is not in the trash%s; distcloud trash list says what is", ctl_shown(given),
-		     trash_id(c) ? " with that ID" : "");
-		code = CTL_FAILED;
-	} else if (json_array_size(rows) > 0 && !consent(c, rows, bytes, "")) {
-		code = CTL_DEGRADED;
-	} else {
-		code = purge_all(c, rows, seen) ? report(c, json_array_size(rows), bytes, count_open(chosen))
-		                                : CTL_FAILED;
+		if (!trash_fetch(c, path, &all))
+			return CTL_FAILED;
+		chosen = choose_to_purge(&all, trash_id(c));
+		if (chosen.n == 0 && c->arguments[0])
+			return fail_with(CTL_FAILED,
+			                 "%s is not in the trash%s; distcloud trash list says what is",
+			                 ctl_shown(given), trash_id(c) ? " with that ID" : "");
+		if (count_open(&chosen) == 0 || clock_boottime() >= end)
+			return purge_chosen(c, &chosen, all.seen);
 	}
-	json_decref(rows);
-	json_decref(chosen);
-	return code;
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -199,5 +168,6 @@ const struct command command_trash_purge = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_yes, &option_trash_id),
 	.check = trash_check_id,
+	.results = RESULT(purge_result),
 	.run = run,
 };

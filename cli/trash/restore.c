@@ -4,131 +4,117 @@
 #define ON_ITS_WAY NSEC_SEC /* a deletion may return before the catalog has it */
 #define NAMED_MAX 20
 
-struct result {
-	json_t *restored, *merged, *refused; /* public rows; the last with "why" */
-	json_t *failed;                      /* the ids of directories whose entries have no place, as keys */
-	uint64_t left_below;                 /* so many entries lie in those */
-};
+#define REFUSED_ENTRY_FIELDS(X) \
+	X(INLINE(trash_entry), entry) \
+	X(TEXT, why, \
+	  DOC("taken, other-rights, more-users, reused, other-group, too-many-snapshots, " \
+	      "no-directory or gone"))
+SCHEMA(refused_entry, REFUSED_ENTRY_FIELDS);
+#define TRASH_RESTORE_RESULT_FIELDS(X) \
+	X(LIST(trash_entry), restored) \
+	X(LIST(trash_entry), merged) \
+	X(LIST(refused_entry), refused) \
+	X(LOCAL(uint64_t), left_below) /* so many entries lie in directories that are refused */
+SCHEMA(trash_restore_result, TRASH_RESTORE_RESULT_FIELDS);
 
-static const char *why_text(const char *outcome)
+static const char *why_text(enum trash_outcome outcome)
 {
-	static const char *const texts[][2] = {
-		{"taken", "that name is taken; move away what has it, and repeat the command"},
-		{"other-rights", "its path, or that of its directory, leads to something with another owner, "
-	                         "group, mode or ACL; move that away, and repeat the command"},
-		{"more-users",
-	         "users might reach it who could not when it was deleted, since a directory on its "
-	         "path has been opened or moved; undo that, or make one of them root's with "
-	         "mode 700, and repeat the command"},
-		{"reused", "a new directory with other files of the same names has its path, as when a guest's "
-	                   "number is used again; move that away, or merge the two with --id"},
-		{"other-group", "it would come into another group of local durability; move away the directory "
-	                        "that took the place of its own, or set that group to default"},
-		{"too-many-snapshots", "its file has 256 snapshots; delete some, and repeat the command"},
-		{"no-directory", "its directory has just been deleted; repeat the command"},
+	static const char *const texts[] = {
+		[TRASH_TAKEN] = "that name is taken; move away what has it, and repeat the command",
+		[TRASH_OTHER_RIGHTS] =
+			"its path, or that of its directory, leads to something with another owner, "
+			"group, mode or ACL; move that away, and repeat the command",
+		[TRASH_MORE_USERS] =
+			"users might reach it who could not when it was deleted, since a directory on its "
+			"path has been opened or moved; undo that, or make one of them root's with "
+			"mode 700, and repeat the command",
+		[TRASH_REUSED] =
+			"a new directory with other files of the same names has its path, as when a guest's "
+			"number is used again; move that away, or merge the two with --id",
+		[TRASH_OTHER_GROUP] =
+			"it would come into another group of local durability; move away the directory "
+			"that took the place of its own, or set that group to default",
+		[TRASH_TOO_MANY_SNAPSHOTS] = "its file has 256 snapshots; delete some, and repeat the command",
+		[TRASH_NO_DIRECTORY] = "its directory has just been deleted; repeat the command",
 	};
 
-	for (unsigned i = 0; i < ARRAY_LEN(texts); i++)
-		if (strcmp(outcome, texts[i][0]) == 0)
-			return texts[i][1];
-	return "it has just been purged";
+	return outcome < ARRAY_LEN(texts) && texts[outcome] ? texts[outcome] : "it has just been purged";
 }
 
-static const char *key_of(const json_t *row, const char *member)
+/* The outcome comes as its name, since it may be one of a later release. */
+static void note(struct trash_restore_result *r, struct trash_node *node, const char *name)
 {
-	static char key[24];
+	const enum trash_outcome outcome = trash_outcome_named(name);
 
-	snprintf(key, sizeof(key), "%" PRIu64, ctl_number(row, member));
-	return key;
+	node->stays = outcome != TRASH_RESTORED && outcome != TRASH_MERGED;
+	if (node->stays)
+		LIST_NEW(ctl_arena(), &r->refused, .entry = *node->entry, .why = name);
+	else
+		LIST_APPEND(ctl_arena(), outcome == TRASH_RESTORED ? &r->restored : &r->merged, node->entry);
 }
 
-static void note(struct result *r, const json_t *row, const char *outcome)
+static bool order(struct ctl *c, struct trash_restore_result *r, const struct trash_nodes *batch)
 {
-	json_t *o = trash_public_row(row);
+	struct trash_order request = {0};
+	struct trash_restore_reply reply;
 
-	if (strcmp(outcome, "restored") == 0 || strcmp(outcome, "merged") == 0) {
-		(void)json_array_append_new(outcome[0] == 'r' ? r->restored : r->merged, o);
-		return;
-	}
-	(void)json_object_set_new(o, "why", json_string(outcome));
-	(void)json_array_append_new(r->refused, o);
-	(void)json_object_set_new(r->failed, key_of(row, "id"), json_true());
-}
-
-static bool order(struct ctl *c, struct result *r, const json_t *rows)
-{
-	json_t *ids = json_array(), *answer, *row;
-	size_t i;
-
-	json_array_foreach(rows, i, row)
-		(void)json_array_append(ids, json_object_get(row, "id"));
-	answer = trash_ask(c, "trash-restore", json_pack("{s:o}", "ids", ids));
-	if (!answer)
+	FOR_EACH_IN(node, batch)
+		numbers_append(ctl_arena(), &request.ids, node->entry->id);
+	if (!CALL_LEADER(c, trash_restore, &request, &reply))
 		return false;
-	json_array_foreach(rows, i, row) {
-		const char *outcome = json_string_value(json_array_get(json_object_get(answer, "outcomes"), i));
-
-		note(r, row, outcome ? outcome : "gone");
-	}
-	json_decref(answer);
+	for (size_t i = 0; i < batch->n; i++)
+		note(r, batch->at[i],
+		     i < reply.outcomes.n ? reply.outcomes.at[i] : trash_outcome_name(TRASH_GONE));
 	return true;
 }
 
-static bool restore_all(struct ctl *c, struct result *r, const json_t *chosen)
+static bool restore_all(struct ctl *c, struct trash_restore_result *r, const struct trash_nodes *chosen)
 {
-	json_t *batch = json_array(), *reused = choose_reused(chosen);
-	bool good = true;
+	struct trash_nodes batch = {0};
 
-	for (size_t i = 0; good && i < json_array_size(chosen); i++) {
-		json_t *row = json_array_get(chosen, i), *next = json_array_get(chosen, i + 1);
+	for (size_t i = 0; i < chosen->n; i++) {
+		struct trash_node *node = chosen->at[i], *next = chosen->at[i + 1];
 
-		if (json_object_get(r->failed, key_of(row, "directory"))) {
-			(void)json_object_set_new(r->failed, key_of(row, "id"), json_true());
+		if (node->directory && node->directory->stays) {
+			node->stays = true;
 			r->left_below++;
-		} else if (json_object_get(reused, key_of(row, "id")) && ctl_number(row, "id") != trash_id(c)) {
-			note(r, row, "reused");
+		} else if (node->reused && node->entry->id != trash_id(c)) {
+			note(r, node, trash_outcome_name(TRASH_REUSED));
 		} else {
-			(void)json_array_append(batch, row);
+			LIST_APPEND(ctl_arena(), &batch, node);
 		}
-		if (json_array_size(batch) == 0 ||
-		    (next && same_step(row, next) && json_array_size(batch) < TRASH_IDS_MAX))
+		if (batch.n == 0 || (next && same_step(node->entry, next->entry) && batch.n < TRASH_IDS_MAX))
 			continue;
-		good = order(c, r, batch);
-		(void)json_array_clear(batch);
+		if (!order(c, r, &batch))
+			return false;
+		batch = (struct trash_nodes){0};
 	}
-	json_decref(batch);
-	json_decref(reused);
-	return good;
+	return true;
 }
 
-static void print_without_file(const json_t *restored)
+static void print_without_file(const struct trash_entry_list *restored)
 {
-	const json_t *row;
-	size_t i, n = 0;
+	size_t n = 0;
 
-	json_array_foreach(restored, i, row)
-		if (row_has(row, "file_gone") && n++ < NAMED_MAX)
+	FOR_EACH_IN(e, restored)
+		if (e->file_gone && n++ < NAMED_MAX)
 			printf("notice: the file of the snapshot %s is gone for good; "
 			       "distcloud clone makes a new one from the snapshot\n",
-			       ctl_text(row, "path"));
+			       e->path);
 	if (n > NAMED_MAX)
 		printf("notice: so are those of %zu more snapshots\n", n - NAMED_MAX);
 }
 
-static void print(const struct result *r, size_t others)
+static void print(const struct trash_restore_result *r, size_t others)
 {
-	const json_t *row;
-	size_t i;
-
-	json_array_foreach(r->merged, i, row)
-		printf("%s exists again, and keeps its own schedules and settings\n", ctl_text(row, "path"));
-	json_array_foreach(r->restored, i, row)
-		if (i < NAMED_MAX)
-			printf("restored %s\n", ctl_text(row, "path"));
-	if (json_array_size(r->restored) > NAMED_MAX)
-		printf("and %zu more\n", json_array_size(r->restored) - NAMED_MAX);
-	print_without_file(r->restored);
-	if (json_array_size(r->restored) + json_array_size(r->refused) == 0)
+	FOR_EACH_IN(e, &r->merged)
+		printf("%s exists again, and keeps its own schedules and settings\n", e->path);
+	for (size_t i = 0; i < r->restored.n && i < NAMED_MAX; i++)
+		printf("restored %s\n", r->restored.at[i]->path);
+	if (r->restored.n > NAMED_MAX)
+		printf("and %zu more\n", r->restored.n - NAMED_MAX);
+	print_without_file(&r->restored);
+	if (r->restored.n + r->refused.n == 0)
 		puts("it has its name, and nothing is left to restore");
 	if (others > 0)
 		printf("%zu %s of other deletions %s in the trash; distcloud trash list shows the numbers for "
@@ -136,94 +122,74 @@ static void print(const struct result *r, size_t others)
 		       others, others == 1 ? "entry" : "entries", others == 1 ? "stays" : "stay");
 }
 
-static enum ctl_exit report(const struct ctl *c, const struct result *r, size_t others)
+static enum ctl_exit report(const struct ctl *c, const struct trash_restore_result *r, size_t others)
 {
-	json_t *o = json_pack("{s:O, s:O, s:O}", "restored", r->restored, "merged", r->merged, "refused",
-	                      r->refused);
-	enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
-	const json_t *row;
-	size_t i;
+	enum ctl_exit code = c->json ? PRINT_JSON(trash_restore_result, r) : CTL_OK;
 
-	json_decref(o);
 	if (!c->json)
 		print(r, others);
-	fflush(stdout);
-	json_array_foreach(r->refused, i, row)
-		fail("%s is not restored: %s",
-		     c->json ? ctl_shown(ctl_text(row, "path")) : ctl_text(row, "path"),
-		     why_text(ctl_text(row, "why")));
+	FOR_EACH_IN(one, &r->refused)
+		fail("%s is not restored: %s", c->json ? ctl_shown(one->entry.path) : one->entry.path,
+		     why_text(trash_outcome_named(one->why)));
 	if (r->left_below > 0)
 		fail("what was in it stays in the trash too (entries: %" PRIu64 ")", r->left_below);
-	if (code == CTL_OK && json_array_size(r->refused) > 0)
-		code = json_array_size(r->restored) > 0 ? CTL_DEGRADED : CTL_FAILED;
+	if (code == CTL_OK && r->refused.n > 0)
+		code = r->restored.n > 0 ? CTL_DEGRADED : CTL_FAILED;
 	return code;
 }
 
-static enum ctl_exit say_none(const char *given, const json_t *all, uint64_t id)
+static enum ctl_exit say_none(const char *given, const struct trash_page *all, uint64_t id)
 {
 	if (id)
-		fail("the trash has no entry %" PRIu64 " with the path %s; see distcloud "
-		     "trash list",
-		     id, ctl_shown(given));
+		fail("the trash has no entry %" PRIu64 " with the path %s; see distcloud trash list", id,
+		     ctl_shown(given));
 	else
 		fail("%s is not in the trash%s", ctl_shown(given),
-		     ctl_number(all, "keep_s") ? "; distcloud trash list says what is"
-		                               : ", which is off: it has only files that are still open");
+		     all->keep_s ? "; distcloud trash list says what is"
+		                 : ", which is off: it has only files that are still open");
 	return CTL_FAILED;
 }
 
 /* Those at and below the path that are not chosen. */
-static size_t count_others(const json_t *all, const json_t *chosen)
+static size_t count_others(const struct trash_page *all, const struct trash_nodes *chosen)
 {
-	const json_t *row;
-	size_t i, n = 0;
+	size_t n = 0;
 
-	json_array_foreach(json_object_get(all, "entries"), i, row)
-		n += row_depth(row) >= 0;
-	json_array_foreach(chosen, i, row)
-		n -= row_depth(row) >= 0;
+	FOR_EACH_IN(e, &all->entries)
+		n += e->depth >= 0;
+	FOR_EACH_IN(node, chosen)
+		n -= node->entry->depth >= 0;
 	return n;
 }
 
 /* The deletion of the path itself reaches the catalog after those of its entries. So it is all there if the
  * path is, and otherwise more may be on its way. */
-static json_t *fetch_settled(struct ctl *c, const char *path)
+static bool fetch_settled(struct ctl *c, const char *path, struct trash_page *out)
 {
-	json_t *all = trash_fetch(c, path);
+	const bool fetched = trash_fetch(c, path, out);
 
-	if (!all || !ctl_number(all, "named"))
-		return all;
-	json_decref(all);
+	if (!fetched || !out->named)
+		return fetched;
 	ask_pause(c->ask, ON_ITS_WAY);
-	return trash_fetch(c, path);
+	return trash_fetch(c, path, out);
 }
 
 static enum ctl_exit restore(struct ctl *c, const char *given, const char *path)
 {
-	json_t *all = fetch_settled(c, path), *chosen;
-	const uint64_t id = trash_id(c), named = ctl_number(all, "named");
-	enum ctl_exit code = CTL_FAILED;
-	struct result r;
+	const uint64_t id = trash_id(c);
+	struct trash_restore_result r = {0};
+	struct trash_nodes chosen;
+	struct trash_page all;
 
-	if (!all)
+	if (!fetch_settled(c, path, &all))
 		return CTL_FAILED;
-	r = (struct result){json_array(), json_array(), json_array(), json_object(), 0};
-	chosen = choose_to_restore(all, id);
-	if (json_array_size(chosen) == 0 && (id ? id != named : !row_has(all, "was_restored")))
-		code = say_none(given, all, id);
-	else if (restore_all(c, &r, chosen))
-		code = report(c, &r, count_others(all, chosen));
-	else
-		fail("the restore is not complete (entries so far: %zu); repeat the "
-		     "command",
-		     json_array_size(r.restored));
-	json_decref(r.restored);
-	json_decref(r.merged);
-	json_decref(r.refused);
-	json_decref(r.failed);
-	json_decref(chosen);
-	json_decref(all);
-	return code;
+	chosen = choose_to_restore(&all, id);
+	if (chosen.n == 0 && (id ? id != all.named : !all.was_restored))
+		return say_none(given, &all, id);
+	if (restore_all(c, &r, &chosen))
+		return report(c, &r, count_others(&all, &chosen));
+	return fail_with(CTL_FAILED, "the restore is not complete (entries so far: %zu); repeat the command",
+	                 r.restored.n);
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -251,5 +217,6 @@ const struct command command_trash_restore = {
 	.arguments_max = 1,
 	.options = OPTIONS(&option_trash_id),
 	.check = trash_check_id,
+	.results = RESULT(trash_restore_result),
 	.run = run,
 };

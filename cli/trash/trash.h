@@ -4,9 +4,6 @@
 #include "cli/base/ctl.h"
 #include "common/admin/status/status.h"
 
-/* The whole answer of the verb "trash-list", for a path from the datastore's root, or NULL for all. Returns
- * NULL, with a message, if there is none. */
-json_t *trash_fetch(struct ctl *c, const char *path);
 /* Before the trash's time is set: asks if entries would go by that. CTL_OK: go on. */
 enum ctl_exit trash_confirm_time(struct ctl *c, uint64_t keep_s);
 void trash_print_status(const struct cluster_status *status); /* its line, if it is on or has entries */

@@ -137,6 +137,15 @@ bool numbers_have(const struct number_list *list, uint64_t number)
 	return false;
 }
 
+bool texts_equal(const struct text_list *a, const struct text_list *b)
+{
+	size_t i = 0;
+
+	while (i < a->n && i < b->n && strcmp(a->at[i], b->at[i]) == 0)
+		i++;
+	return i == a->n && i == b->n;
+}
+
 bool texts_have(const struct text_list *list, const char *text)
 {
 	FOR_EACH_IN(item, list)

@@ -43,6 +43,7 @@ void list_remove(void *list, size_t i);                           /* keeps the o
 void list_sort(void *list, int (*compare)(const void *item, const void *other));
 void numbers_append(struct arena *a, struct number_list *list, uint64_t number);
 bool numbers_have(const struct number_list *list, uint64_t number);
+bool texts_equal(const struct text_list *a, const struct text_list *b);
 bool texts_have(const struct text_list *list, const char *text);
 
 /* Appends a pointer, whose type the compiler checks. */

@@ -93,8 +93,9 @@ static const char *misfit(const struct schema_field *f, const json_t *v)
 	case FIELD_TEXTS:
 		return is_array_of(v, JSON_STRING) ? NULL : "a list of strings";
 	case FIELD_ENUM:
-		return text && strcmp(enum_name(f->names, enum_named(f->names, text)), text) == 0 ? NULL
-		                                                                                  : "a name";
+		return text && strcmp(enum_name(f->names, enum_named(f->names, text)), text) == 0
+		               ? NULL
+		               : "a known name";
 	case FIELD_OBJECT:
 	case FIELD_MAP:
 		return json_is_object(v) ? NULL : "an object";
@@ -215,6 +216,8 @@ static const char *read_field(const struct schema_field *f, struct arena *a, con
 	AT(bool, out, f->has_at) = !wanted && v && f->type != FIELD_LOCAL;
 	if (!wanted)
 		return f->isolated ? NULL : inner;
+	if (f->strict && v)
+		return arena_printf(a, "\"%s\" is not %s", key_of(f), wanted);
 	if (f->optional || f->defaulted || f->map_key || (f->nullable && json_is_null(v)) ||
 	    (f->type == FIELD_ENUM && json_is_string(v)))
 		return NULL;

@@ -1,9 +1,9 @@
 /* Structs that travel as JSON. One list of X(type, member, options...) gives the struct, its codec and its keys
  * in distcloud-json(7). README.md has an example. Pure.
  *
- * A key that is missing or has the wrong type is an error, unless its field is optional. A member that could not
- * be read is empty: 0, false, "" or without items. A decoded struct keeps its JSON, and is encoded on top of
- * it. So the keys and names of a later release pass through, and what an earlier one lacked stays absent. */
+ * A key that is missing or has the wrong type is an error, unless its field is optional. A member that was not
+ * read is empty: 0, false, "" or without items. A decoded struct keeps its JSON, and is encoded on top of it.
+ * So the keys and names of a later release pass through, and what an earlier one lacked stays absent. */
 #pragma once
 
 #include "common/admin/arena.h"
@@ -34,6 +34,7 @@
 #define JSON_KEY(text) .key = (text) /* if that is not the member's name; "a.b" is b in the object a */
 #define OPTIONAL .optional = true    /* it is written only if it is not empty, or after FIELD_SET() */
 #define DEFAULTED .defaulted = true  /* optional for readers, as earlier releases may lack it; always written */
+#define STRICT .strict = true        /* an optional key that is there must have its type, and a known name */
 #define NULLABLE .nullable = true    /* null while it is empty, except after FIELD_SET() */
 #define INTERNAL .internal = true    /* commands do not print it */
 #define ISOLATED .isolated = true    /* an error within the object, or within an item, is only its `invalid` */
@@ -57,7 +58,7 @@ struct schema_field {
 	const struct enum_names *names;
 	uint32_t value_at, has_at, bytes;
 	enum field_type type;
-	bool optional, defaulted, nullable, internal, isolated, map_key, bare;
+	bool optional, defaulted, strict, nullable, internal, isolated, map_key, bare;
 };
 
 struct schema {
@@ -74,7 +75,8 @@ struct schema {
 #define SCHEMA_PRESENCE(kind, name, ...) bool name;
 #define SCHEMA_ROW(kind, name, ...) \
 	{.member = #name, .value_at = offsetof(self, name), .has_at = offsetof(self, has.name), \
-	 .bytes = sizeof(((self *)0)->name), .type = SCHEMA_APPLY(SCHEMA_TAIL, SCHEMA_TYPE_##kind), __VA_ARGS__},
+	 .bytes = sizeof(((self *)0)->name), .type = SCHEMA_APPLY(SCHEMA_TAIL, SCHEMA_TYPE_##kind), \
+	 __VA_ARGS__},
 
 /* Declares struct NAME, struct NAME_list and schema_NAME(). */
 #define SCHEMA(name, FIELDS) \
@@ -95,7 +97,7 @@ struct schema {
 	{ \
 		typedef struct name self; \
 		static const struct schema_field fields[] = {FIELDS(SCHEMA_ROW)}; \
-		static const struct schema schema = {#name, fields, sizeof(fields) / sizeof(struct schema_field), \
+		static const struct schema schema = {#name, fields, ARRAY_LEN(fields), \
 			sizeof(self), offsetof(self, decoded_from), offsetof(self, invalid)}; \
 		return &schema; \
 	}

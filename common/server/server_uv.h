@@ -209,7 +209,7 @@ void server_poll(struct server *s);
 bool server_run_stats(struct admin_call *call, const struct no_fields *in, struct server_stats *out);
 
 /* --- drill_uv.c --- */
-json_t *server_run_drill_wake(void *ctx, const json_t *args, enum status *status); /* the verb "drill-wake" */
+bool server_run_drill_wake(struct admin_call *call, const struct no_fields *in, struct no_fields *out);
 
 /* --- probe_uv.c --- */
 char *server_probe_answer(struct server *s, const struct msg *m, struct msg *reply); /* NULL: it is no probe */

@@ -31,6 +31,13 @@ bool reject_not_leader(struct admin_call *call)
 	return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
 }
 
+bool admin_leads(struct admin_call *call)
+{
+	const struct hint *h = call->ctx;
+
+	return (h->leader->elected && h->leader->ready) || reject_not_leader(call);
+}
+
 bool asker_owns(struct hint *h, project_t asker, server_id_t id)
 {
 	struct catalog_cert cert;
@@ -205,7 +212,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(policy_compression, policy_run_compression),
 	ADMIN_HANDLER(policy_times, policy_run_times),
 	ADMIN_HANDLER(why, why_run),
-	UNTYPED_HANDLER("image-list", images_run, 0),
+	ADMIN_HANDLER(image_list, images_run),
 	ADMIN_HANDLER(rival, run_rival),
 	ADMIN_HANDLER(certs, certs_run_list),
 	ADMIN_HANDLER(cert_mode, certs_run_mode),
@@ -213,19 +220,19 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(cert_renew, certs_run_renew),
 	ADMIN_HANDLER(cert_revoke, certs_run_revoke),
 	ADMIN_HANDLER(invite, join_run_invite),
-	UNTYPED_HANDLER("project", project_run, LEVEL_PROJECTS),
-	UNTYPED_HANDLER("project-list", project_run_list, LEVEL_PROJECTS),
-	UNTYPED_HANDLER("project-show", project_run_show, LEVEL_PROJECTS),
+	ADMIN_HANDLER(project_change, project_run),
+	ADMIN_HANDLER(project_list, project_run_list),
+	ADMIN_HANDLER(project_show, project_run_show),
 	ADMIN_HANDLER(recover, recover_run),
 	ADMIN_HANDLER(durability_set, durability_run_set),
 	ADMIN_HANDLER(durability_show, durability_run_show),
 	ADMIN_HANDLER(durability_takeover, durability_run_takeover),
-	UNTYPED_HANDLER("trash-list", trash_run_list, LEVEL_TRASH),
-	UNTYPED_HANDLER("trash-restore", trash_run_restore, LEVEL_TRASH),
-	UNTYPED_HANDLER("trash-purge", trash_run_purge, LEVEL_TRASH),
-	UNTYPED_HANDLER("drill", drill_run, LEVEL_DRILLS),
-	UNTYPED_HANDLER("drill-reports", drill_run_reports, LEVEL_DRILLS),
-	UNTYPED_HANDLER("notify", notify_run, LEVEL_NOTIFY),
+	ADMIN_HANDLER(trash_list, trash_run_list),
+	ADMIN_HANDLER(trash_restore, trash_run_restore),
+	ADMIN_HANDLER(trash_purge, trash_run_purge),
+	ADMIN_HANDLER(drill, drill_run),
+	ADMIN_HANDLER(drill_reports, drill_run_reports),
+	ADMIN_HANDLER(notify, notify_run),
 	ADMIN_HANDLER(restored, restored_run),
 	ADMIN_HANDLER(upgrade_finish, level_run_finish),
 	ADMIN_HANDLER(vote, vote_run),

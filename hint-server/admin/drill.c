@@ -1,148 +1,111 @@
 /* The steps of drills. The leader only keeps the state, and lets one drill run at a time: the commands break
  * and judge. Every step may be repeated. */
-#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/drills.h"
 #include "hint-server/quorum/jobs/drill_state.h"
 
-#include <stdlib.h>
-
 struct step {
-	struct hint *h;
-	const json_t *args;
-	json_t *state;
-	json_t *report; /* to be kept; it belongs to the state */
-	enum status *status;
+	struct admin_call *call;
+	const struct drill_order *in;
+	struct drill_state *state;
+	uint64_t now_ms;
+	bool runs, has_ended; /* the drill that the order names */
+	bool filed;           /* the last report is new, and to be kept */
 };
 
-/* A new object, which is empty unless the argument is one. */
-static json_t *argument(const struct step *s, const char *key)
-{
-	const json_t *o = json_object_get(s->args, key);
+/* --- the steps --- */
 
-	return json_is_object(o) ? json_deep_copy(o) : json_object();
+static void note_turn(const struct step *s, const struct drill_outline *drill)
+{
+	if (s->state->has.schedule && drill->scheduled)
+		s->state->schedule.turn_ms = s->now_ms;
 }
 
-static bool is_ours(const struct step *s, const char *part)
+static bool step_begin(struct step *s)
 {
-	const json_t *o = json_object_get(s->state, part);
+	struct running_drill *running = &s->state->running;
 
-	return o && drill_number(o, "id") == drill_number(s->args, "id");
-}
-
-/* --- the steps; each returns NULL, or its refusal --- */
-
-static void note_turn(const struct step *s, const json_t *drill)
-{
-	json_t *schedule = json_object_get(s->state, "schedule");
-
-	if (schedule && json_is_true(json_object_get(drill, "scheduled")))
-		admin_put(schedule, "turn_ms", drill_now_ms(s->h));
-}
-
-static json_t *step_schedule(struct step *s)
-{
-	json_t *schedule = argument(s, "schedule");
-
-	admin_put(schedule, "turn_ms", drill_now_ms(s->h));
-	(void)json_object_set_new(s->state, "schedule", schedule);
-	return NULL;
-}
-
-static json_t *step_unschedule(struct step *s)
-{
-	json_t *last = json_object_get(s->state, "last");
-
-	(void)json_object_del(s->state, "schedule");
-	(void)json_object_del(s->state, "failed");
-	if (last)
-		admin_put_bool(last, "dismissed", true);
-	return NULL;
-}
-
-static json_t *step_begin(struct step *s)
-{
-	json_t *running = json_object_get(s->state, "running");
-
-	if (is_ours(s, "running"))
-		return NULL;
-	if (is_ours(s, "last"))
-		return admin_refuse(s->status, STATUS_NOT_FOUND, "that drill is over");
-	if (running)
-		return admin_refuse_with(s->status, STATUS_BUSY, mem_printf("another drill is running, from %s",
-		                                                            drill_text(running, "host")));
-	running = argument(s, "drill");
-	admin_put(running, "id", drill_number(s->args, "id"));
-	admin_put(running, "began_ms", drill_now_ms(s->h));
-	admin_put(running, "until_ms", drill_now_ms(s->h) + DRILL_LEASE_MS);
-	admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_PREPARING));
-	(void)json_object_set_new(running, "ready", json_array());
-	(void)json_object_set_new(s->state, "running", running);
-	note_turn(s, running);
-	return NULL;
+	if (s->runs)
+		return true;
+	if (s->has_ended)
+		return admin_reject(s->call, STATUS_NOT_FOUND, "that drill is over");
+	if (s->state->has.running)
+		return admin_reject(s->call, STATUS_BUSY, "another drill is running, from %s",
+		                    running->outline.host);
+	FIELD_SET(s->state, running, s->in->drill);
+	FIELD_SET(running, id, s->in->id);
+	FIELD_SET(running, ready, (struct number_list){0});
+	running->began_ms = s->now_ms;
+	running->until_ms = s->now_ms + DRILL_LEASE_MS;
+	running->phase = DRILL_PHASE_PREPARING;
+	note_turn(s, &running->outline);
+	return true;
 }
 
 /* Phases only advance, so a fault that was called off never begins. The first reason stays. */
-static json_t *step_note(struct step *s)
+static bool step_note(struct step *s)
 {
-	json_t *running = json_object_get(s->state, "running"), *id;
-	const enum drill_phase phase = drill_phase_of(s->args);
-	const char *why = drill_text(s->args, "why");
-	size_t i;
+	struct running_drill *running = &s->state->running;
+	const struct drill_order *in = s->in;
 
-	if (!is_ours(s, "running"))
-		return admin_refuse(s->status, STATUS_NOT_FOUND, "that drill is over");
-	if (json_is_true(json_object_get(s->args, "renew")))
-		admin_put(running, "until_ms", drill_now_ms(s->h) + DRILL_LEASE_MS);
-	json_array_foreach(json_object_get(s->args, "ready"), i, id)
-		if (!drill_lists(running, "ready", (uint64_t)json_integer_value(id)))
-			(void)json_array_append(json_object_get(running, "ready"), id);
-	if (*why && !*drill_text(running, "why"))
-		admin_put_text(running, "why", why);
-	if (*why || phase == DRILL_PHASE_RECOVERY) {
-		admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_RECOVERY));
-	} else if (phase == DRILL_PHASE_FAULT && drill_phase_of(running) == DRILL_PHASE_PREPARING) {
-		admin_put_text(running, "phase", drill_phase_name(DRILL_PHASE_FAULT));
-		admin_put(running, "fault_ms", drill_now_ms(s->h));
+	if (!s->runs)
+		return admin_reject(s->call, STATUS_NOT_FOUND, "that drill is over");
+	if (in->renew)
+		running->until_ms = s->now_ms + DRILL_LEASE_MS;
+	for (size_t i = 0; i < in->ready.n; i++)
+		if (!numbers_have(&running->ready, in->ready.at[i]))
+			numbers_append(s->call->arena, &running->ready, in->ready.at[i]);
+	if (!*running->why)
+		running->why = in->why;
+	if (*in->why || in->phase == DRILL_PHASE_RECOVERY) {
+		running->phase = DRILL_PHASE_RECOVERY;
+	} else if (in->phase == DRILL_PHASE_FAULT && running->phase == DRILL_PHASE_PREPARING) {
+		running->phase = DRILL_PHASE_FAULT;
+		running->fault_ms = s->now_ms;
 	}
-	return NULL;
+	return true;
 }
 
 /* A drill that is skipped has a report, and has never begun. */
-static json_t *step_end(struct step *s)
+static void step_end(struct step *s)
 {
-	const uint64_t time_ms = is_ours(s, "running")
-	                                 ? drill_number(json_object_get(s->state, "running"), "began_ms")
-	                                 : drill_now_ms(s->h);
-	json_t *report;
+	struct drill_report report = s->in->report;
 
-	if (is_ours(s, "running"))
-		(void)json_object_del(s->state, "running");
-	if (!json_object_get(s->args, "report") || is_ours(s, "last"))
-		return NULL;
-	report = argument(s, "report");
-	admin_put(report, "id", drill_number(s->args, "id"));
-	admin_put(report, "time_ms", time_ms);
-	note_turn(s, report);
-	s->report = drill_file_report(s->state, report);
-	return NULL;
+	FIELD_SET(&report, id, s->in->id);
+	FIELD_SET(&report, time_ms, s->runs ? s->state->running.began_ms : s->now_ms);
+	if (s->runs)
+		FIELD_CLEAR(s->state, running);
+	s->filed = s->in->has.report && !s->has_ended;
+	if (s->filed) {
+		note_turn(s, &report.outline);
+		drill_file_report(s->state, &report);
+	}
 }
 
-static json_t *take_step(struct step *s)
+static bool take_step(struct step *s)
 {
-	static const struct {
-		const char *name;
-		json_t *(*take)(struct step *s);
-	} steps[] = {
-		{"schedule", step_schedule}, {"unschedule", step_unschedule}, {"begin", step_begin},
-		{"note", step_note},         {"end", step_end},
-	};
-
-	for (unsigned i = 0; i < ARRAY_LEN(steps); i++)
-		if (strcmp(drill_text(s->args, "step"), steps[i].name) == 0)
-			return steps[i].take(s);
-	return admin_refuse(s->status, STATUS_INVALID, "a drill has no such step");
+	switch (s->in->step) {
+	case DRILL_STEP_SCHEDULE:
+		FIELD_SET(s->state, schedule, s->in->schedule);
+		s->state->schedule.turn_ms = s->now_ms;
+		break;
+	case DRILL_STEP_UNSCHEDULE:
+		FIELD_CLEAR(s->state, schedule);
+		FIELD_CLEAR(s->state, failed);
+		s->state->last.dismissed = s->state->has.last;
+		break;
+	case DRILL_STEP_BEGIN:
+		return step_begin(s);
+	case DRILL_STEP_NOTE:
+		return step_note(s);
+	case DRILL_STEP_END:
+		step_end(s);
+		break;
+	case DRILL_STEP_NONE:
+		break;
+	}
+	return true;
 }
 
 /* --- the verbs --- */
@@ -152,63 +115,63 @@ static struct span span_of(const char *text)
 	return (struct span){(const uint8_t *)text, text ? (uint32_t)strlen(text) : 0};
 }
 
-static json_t *propose(const struct step *s)
+/* Proposes the state, unless it still has the text `before`. */
+static bool propose(const struct step *s, const char *before)
 {
-	char *state = json_dumps(s->state, JSON_COMPACT);
-	char *report = s->report ? json_dumps(s->report, JSON_COMPACT) : NULL;
+	struct hint *h = s->call->ctx;
+	struct arena *a = s->call->arena;
+	const char *state = TO_JSON_TEXT(drill_state, a, s->state, JSON_COMPACT);
+	const char *report = s->filed ? TO_JSON_TEXT(drill_report, a, &s->state->last, JSON_COMPACT) : NULL;
 	const struct msg op = {.type = MSG_TYPE_op_drill,
-	                       .op_drill = {.slot = 0xffff, .version = catalog_drills(s->h->catalog).version,
+	                       .op_drill = {.slot = 0xffff, .version = catalog_drills(h->catalog).version,
 	                                    .state = span_of(state), .report = span_of(report)}};
-	const bool fits = op.op_drill.state.len <= DRILL_STATE_BYTES_MAX &&
-	                  op.op_drill.report.len <= DRILL_REPORT_BYTES_MAX;
 
-	if (fits)
-		order_propose(s->h, &op);
-	free(report);
-	free(state);
-	return fits ? NULL : admin_refuse(s->status, STATUS_RANGE, "that drill has too many servers");
+	if (op.op_drill.state.len > DRILL_STATE_BYTES_MAX || op.op_drill.report.len > DRILL_REPORT_BYTES_MAX)
+		return admin_reject(s->call, STATUS_RANGE, "that drill has too many servers");
+	if (strcmp(state, before) != 0)
+		order_propose(h, &op);
+	return true;
 }
 
-json_t *drill_run(void *ctx, const json_t *args, enum status *status)
+bool drill_run(struct admin_call *call, const struct drill_order *in, struct drill_state *out)
 {
-	struct step s = {.h = ctx, .args = args, .status = status};
-	json_t *before, *refusal;
+	struct step s = {.call = call, .in = in, .state = out, .now_ms = drill_now_ms(call->ctx)};
+	const char *before;
 	bool buried;
 
-	if (!s.h->leader->elected || !s.h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (!json_object_get(args, "step"))
-		return drill_state(s.h);
-	before = drill_stored_state(s.h);
-	s.state = json_deep_copy(before);
+	if (!admin_leads(call))
+		return false;
+	*out = in->step ? drill_stored_state(call->ctx, call->arena) : drill_state(call->ctx, call->arena);
+	if (!in->step)
+		return true;
+	before = TO_JSON_TEXT(drill_state, call->arena, out, JSON_COMPACT);
+	s.runs = out->has.running && out->running.id == in->id;
+	s.has_ended = out->has.last && out->last.id == in->id;
 	/* A runner that was out of reach may go on, unless somebody else has come meanwhile. */
-	buried = !is_ours(&s, "running") && drill_bury(s.h, s.state, &s.report);
-	refusal = buried ? NULL : take_step(&s);
-	if (!refusal && !json_equal(before, s.state))
-		refusal = propose(&s);
-	json_decref(before);
-	if (buried)
-		admin_put_bool(s.state, "again", true);
-	if (refusal)
-		json_decref(s.state);
-	return refusal ? refusal : s.state;
+	buried = !s.runs && drill_bury(call->ctx, call->arena, out, &s.filed);
+	if ((!buried && !take_step(&s)) || !propose(&s, before))
+		return false;
+	out->again = buried;
+	return true;
 }
 
-json_t *drill_run_reports(void *ctx, const json_t *args UNUSED, enum status *status)
+bool drill_run_reports(struct admin_call *call, const struct no_fields *in UNUSED, struct drill_history *out)
 {
-	struct hint *h = ctx;
-	json_t *list, *state, *abandoned = NULL;
+	struct hint *h = call->ctx;
+	struct arena *a = call->arena;
+	struct drill_state state;
+	bool filed = false;
 	struct span text;
 	uint64_t n;
 
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	list = json_array();
-	for (n = catalog_drills(h->catalog).reports; catalog_drill_report(h->catalog, n, &text); n--)
-		(void)json_array_insert_new(list, 0, drill_parse(text));
-	state = drill_stored_state(h);
-	if (drill_bury(h, state, &abandoned) && abandoned)
-		(void)json_array_append(list, abandoned);
-	json_decref(state);
-	return json_pack("{s:o}", "reports", list);
+	if (!admin_leads(call))
+		return false;
+	for (n = catalog_drills(h->catalog).reports; catalog_drill_report(h->catalog, n, &text);)
+		n--;
+	while (n < catalog_drills(h->catalog).reports && catalog_drill_report(h->catalog, ++n, &text))
+		FROM_JSON_TEXT(drill_report, a, text.p, text.len, LIST_NEW(a, &out->reports, .id = 0));
+	state = drill_stored_state(h, a);
+	if (drill_bury(h, a, &state, &filed) && filed)
+		*LIST_NEW(a, &out->reports, .id = 0) = state.last;
+	return true;
 }

@@ -1,4 +1,4 @@
-/* One row of `distcloud image list`, from the catalog alone. distcloud-json(7) lists the keys. */
+/* One row of `distcloud image list`, from the catalog alone. */
 #include "common/server/admin.h"
 #include "common/wire/snapshot.h"
 #include "hint-server/admin/private.h"
@@ -12,106 +12,85 @@
 
 /* --- relatives --- */
 
-/* Of a file that is deleted, but open or in the trash, it is the former one. */
-static bool put_path(struct hint *h, json_t *o, const char *key, uint64_t ino, unsigned *entries)
+/* Of a file that is deleted, but open or in the trash, it is the former one. NULL: it was not found. */
+static const char *path_of(struct hint *h, struct arena *a, uint64_t ino, unsigned *entries)
 {
 	char path[TREE_PATH_BYTES];
 
-	return catalog_deleted_path(h->catalog, ino, path, sizeof(path), entries) == 0 &&
-	       json_object_set_new(o, key, admin_path(path)) == 0;
+	return catalog_deleted_path(h->catalog, ino, path, sizeof(path), entries) == 0 ? arena_text(a, path)
+	                                                                               : NULL;
 }
 
-static json_t *origin_json(struct hint *h, uint64_t ino)
+static struct image_origin origin_of(struct hint *h, struct arena *a, uint64_t ino)
 {
 	unsigned entries = ENTRIES_LOOKED_AT;
-	json_t *o = json_object();
 	struct catalog_inode i;
+	const bool deleted = !catalog_inode(h->catalog, ino, &i) || i.fields.nlink == 0;
 
-	admin_put(o, "ino", ino);
-	admin_put_bool(o, "deleted", !catalog_inode(h->catalog, ino, &i) || i.fields.nlink == 0);
-	(void)put_path(h, o, "path", ino, &entries);
-	return o;
+	return (struct image_origin){.ino = ino, .deleted = deleted, .path = path_of(h, a, ino, &entries)};
 }
 
 /* A deleted origin has no name, so one of its snapshots or clones has to say what it was. */
-static void add_needed_by(struct hint *h, json_t *row, uint64_t ino)
+static const char *needed_by(struct hint *h, struct arena *a, uint64_t ino)
 {
 	unsigned entries = ENTRIES_LOOKED_AT;
+	const char *path = NULL;
 	uint64_t user = 0;
 
-	for (unsigned n = 0; n < USERS_LOOKED_AT && catalog_user_next(h->catalog, ino, user, &user); n++)
-		if (put_path(h, row, "needed_by", user, &entries))
-			return;
-}
-
-static void add_former_path(struct hint *h, json_t *row, uint64_t ino)
-{
-	unsigned entries = ENTRIES_LOOKED_AT;
-
-	(void)put_path(h, row, "former_path", ino, &entries);
+	for (unsigned n = 0; !path && n < USERS_LOOKED_AT && catalog_user_next(h->catalog, ino, user, &user);
+	     n++)
+		path = path_of(h, a, user, &entries);
+	return path;
 }
 
 /* --- how it is protected --- */
 
-static void add_durability(struct hint *h, json_t *row, const struct catalog_inode *i)
+static void add_durability(struct hint *h, struct arena *a, struct image_row *row,
+                           const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	json_t *sites = json_array();
 	struct catalog_group g;
 	struct catalog_log log;
 	const bool local = catalog_group_of(h->catalog, i->fields.ino, &g) && g.lag_ms;
 
-	admin_put_text(row, "durability", local ? "local" : "default");
+	row->durability = local ? "local" : "default";
 	if (local)
-		(void)json_object_set_new(row, "group",
-		                          json_pack("{s:I, s:I, s:I}", "ino", (json_int_t)g.ino, "lag_ms",
-		                                    (json_int_t)g.lag_ms, "takeover_s",
-		                                    (json_int_t)g.takeover_s));
-	if (catalog_log(h->catalog, i->fields.ino, &log) && log.home)
-		(void)json_object_set_new(row, "log",
-		                          json_pack("{s:o, s:b}", "home",
-		                                    admin_text(hint_site_name(h, log.site)), "waits",
-		                                    takeovers_find(h, &log).state >= LOG_HOME_SILENT));
+		row->group = (struct image_group){.ino = g.ino, .lag_ms = g.lag_ms, .takeover_s = g.takeover_s};
+	row->has.log = catalog_log(h->catalog, i->fields.ino, &log) && log.home;
+	if (row->has.log)
+		row->log = (struct image_log){.home = hint_site_name(h, log.site),
+		                              .waits = takeovers_find(h, &log).state >= LOG_HOME_SILENT};
 	for (unsigned k = 0; k < REPLICAS && site[k]; k++)
-		(void)json_array_append_new(sites, admin_text(hint_site_name(h, site[k])));
-	admin_put_text(row, "home", hint_site_name(h, site[0]));
-	(void)json_object_set_new(row, "sites", sites);
-	LOCAL_ARENA(a);
-	const struct quorum_report quorums = file_quorum_report(h, &a, i);
-
-	(void)json_object_update_new(row, TO_JSON(quorum_report, &quorums));
-	(void)json_object_del(row, "quorums");
+		LIST_APPEND(a, &row->sites, hint_site_name(h, site[k]));
+	row->home = hint_site_name(h, site[0]);
+	row->alone = file_quorum_report(h, a, i).alone;
 }
 
-struct schedule_list {
-	json_t *list;
+struct schedule_sink {
+	struct arena *arena;
+	struct image_schedule_list *list;
 	uint64_t now_s;
 };
 
 static void add_schedule(void *ctx, const struct schedule *s)
 {
-	const struct schedule_list *to = ctx;
-	json_t *o = json_object();
+	const struct schedule_sink *to = ctx;
 
-	admin_put_text(o, "every", schedule_period_word(s->period));
-	admin_put(o, "keep", s->keep);
-	admin_put_text(o, "state", schedule_state_word(schedule_state_at(s, to->now_s)));
-	(void)json_array_append_new(to->list, o);
+	LIST_NEW(to->arena, to->list, .every = schedule_period_word(s->period), .keep = s->keep,
+	         .state = schedule_state_word(schedule_state_at(s, to->now_s)));
 }
 
 /* --- who uses it --- */
 
-static json_t *server_json(struct hint *h, const struct catalog_server *s)
+static struct image_user user_of(struct hint *h, struct arena *a, const struct catalog_server *s)
 {
-	json_t *o = json_object();
-	char machine[HOST_BYTES];
+	char *machine = arena_alloc(a, HOST_BYTES);
 
 	hint_host_of(h, s->id, s->addr, machine);
-	admin_put(o, "server", s->id);
-	admin_put_text(o, "machine", machine);
-	admin_put_text(o, "site", hint_site_name(h, s->site));
-	admin_put_bool(o, "up", state_is_heard(hint_server_state(h, s)));
-	return o;
+	return (struct image_user){.server = s->id,
+	                           .machine = machine,
+	                           .site = hint_site_name(h, s->site),
+	                           .up = state_is_heard(hint_server_state(h, s))};
 }
 
 /* A guest's host has no lease between a snapshot and the next write, so locks count as well. Those of an ended
@@ -130,44 +109,36 @@ static const char *held_by(struct hint *h, const struct catalog_inode *i, const 
 	return !writer->session && catalog_left_locks(h->catalog, ino, writer->ended[0]) ? "lost" : "no";
 }
 
-static void add_users(struct hint *h, json_t *row, const struct catalog_inode *i, server_id_t wrote_by)
+void image_describe(struct hint *h, struct arena *a, const struct catalog_inode *i,
+                    const struct image_name *name, struct image_row *row)
 {
-	struct catalog_server s;
-	const bool written = wrote_by && catalog_server(h->catalog, wrote_by, &s);
-
-	admin_put_text(row, "held", written ? held_by(h, i, &s) : "no");
-	if (written)
-		(void)json_object_set_new(row, "writer", server_json(h, &s));
-	if (i->holder && catalog_server(h->catalog, catalog_server_of(h->catalog, i->holder), &s))
-		(void)json_object_set_new(row, "holder", server_json(h, &s));
-}
-
-json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct image_name *name)
-{
-	json_t *row = json_object();
-	struct schedule_list schedules = {json_array(), h->env->wall(h->env) / (uint64_t)NSEC_SEC};
+	struct schedule_sink schedules = {a, &row->schedules, h->env->wall(h->env) / (uint64_t)NSEC_SEC};
 	struct catalog_history history = {0};
+	unsigned entries = ENTRIES_LOOKED_AT;
+	struct catalog_server s;
 
 	(void)catalog_history(h->catalog, i->fields.ino, &history);
 	if (name) {
-		(void)json_object_set_new(row, "path", admin_path(name->path));
+		row->path = arena_text(a, name->path);
 		catalog_schedules_of(h->catalog, name->dir, name->file, add_schedule, &schedules);
 	} else {
-		add_former_path(h, row, i->fields.ino);
-		add_needed_by(h, row, i->fields.ino);
+		row->former_path = path_of(h, a, i->fields.ino, &entries);
+		row->needed_by = needed_by(h, a, i->fields.ino);
 	}
-	admin_put(row, "ino", i->fields.ino);
-	admin_put_text(row, "state", name ? "named" : i->kept ? "trash" : history.kept ? "deleted" : "open");
-	admin_put(row, "size", i->fields.size);
-	admin_put(row, "own_bytes", i->fields.pages * PAGE_BYTES);
-	admin_put(row, "snapshots", history.snapshots);
-	admin_put(row, "snapshot_bytes", i->retained * PAGE_BYTES);
-	admin_put_bool(row, "may_be_old", i->holder || i->unclean);
-	admin_put_bool(row, "damaged", i->damaged);
+	row->ino = i->fields.ino;
+	row->state = name ? IMAGE_NAMED : i->kept ? IMAGE_IN_TRASH : history.kept ? IMAGE_DELETED : IMAGE_OPEN;
+	row->size = i->fields.size;
+	row->own_bytes = i->fields.pages * PAGE_BYTES;
+	row->snapshots = history.snapshots;
+	row->snapshot_bytes = i->retained * PAGE_BYTES;
+	row->may_be_old = i->holder || i->unclean;
+	row->damaged = i->damaged;
 	if (history.origin)
-		(void)json_object_set_new(row, "origin", origin_json(h, history.origin));
-	(void)json_object_set_new(row, "schedules", schedules.list);
-	add_durability(h, row, i);
-	add_users(h, row, i, history.wrote_by);
-	return row;
+		row->origin = origin_of(h, a, history.origin);
+	add_durability(h, a, row, i);
+	if (history.wrote_by && catalog_server(h->catalog, history.wrote_by, &s))
+		FIELD_SET(row, writer, user_of(h, a, &s));
+	row->held = row->has.writer ? held_by(h, i, &s) : "no";
+	if (i->holder && catalog_server(h->catalog, catalog_server_of(h->catalog, i->holder), &s))
+		row->holder = user_of(h, a, &s);
 }

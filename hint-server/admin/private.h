@@ -5,9 +5,15 @@
 #include "common/admin/verbs/join.h"
 #include "common/admin/verbs/why.h"
 #include "common/server/admin.h"
+#include "common/admin/verbs/drills.h"
+#include "common/admin/verbs/images.h"
+#include "common/admin/verbs/notify.h"
+#include "common/admin/verbs/projects.h"
+#include "common/admin/verbs/trash.h"
 #include "hint-server/health/health.h"
 
 /* --- admin.c --- */
+bool admin_leads(struct admin_call *call); /* and is ready; else it rejects the call */
 /* Proposes the order. The operator is answered once it is applied. */
 void order_propose(struct hint *h, const struct msg *op);
 /* The same for a change that has to recall leases first. explain() words any status but OK. */
@@ -44,13 +50,9 @@ cert_revoke_handler certs_run_revoke;
  * for another reason. */
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
 
-/* --- drill.c; drill_state.h describes the state --- */
-/* The verb "drill" -> the state. With "step" it changes that first:
- *   "schedule" {"schedule"}, "unschedule", "begin" {"id", "drill"}, "end" {"id", "report": optional},
- *   "note" {"id", and any of "renew": bool, "ready": [id], "phase", "why"}
- * The step has to be repeated if the answer has "again", or is refused as MOVED. */
-json_t *drill_run(void *ctx, const json_t *args, enum status *status);
-json_t *drill_run_reports(void *ctx, const json_t *args, enum status *status); /* -> {"reports"} */
+/* --- drill.c --- */
+drill_handler drill_run;
+drill_reports_handler drill_run_reports;
 
 /* --- durability.c, durability_show.c --- */
 durability_set_handler durability_run_set;
@@ -66,11 +68,7 @@ why_handler why_run;
 struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const struct catalog_inode *i);
 
 /* --- notify.c --- */
-/* The verb "notify" -> {"mail": [address], "after_s", "told": {mark: its age in ms}, "test": the id of a recent
- * one, "voters": [{"id", "host", "heard", "failure", "age_ms": of its last report, if it has made one}]}.
- * With "step" it changes that first, and has to be repeated if it is refused as MOVED:
- *   "set" {"mail", "after_s"}, both optional; "test" {"id"}; "report" {"id", "failure", "told": [mark]} */
-json_t *notify_run(void *ctx, const json_t *args, enum status *status);
+notify_handler notify_run;
 
 /* --- policy.c --- */
 
@@ -84,11 +82,9 @@ policy_times_handler policy_run_times;
 #define NO_SUCH_PROJECT "no project has that name; see distcloud project list"
 
 bool project_called(struct hint *h, const char *name, struct catalog_project *out);
-/* The verb "project": {"what": enum project_word, "name", "nonce"}, and of these the ones that are given:
- * {"quota_bytes", "files_max", "iops", "rate", "sites": [name], "nfs": [network]} -> {}. 0 and [] mean none. */
-json_t *project_run(void *ctx, const json_t *args, enum status *status);
-json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
-json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
+project_change_handler project_run;
+project_list_handler project_run_list;
+project_show_handler project_run_show;
 bool project_status(struct admin_call *call, struct cluster_status *out); /* for its members */
 void projects_warn(struct hint *h, struct cluster_status *status);
 /* As drain_does_not_fit(), if a project would have no core server left. */
@@ -102,16 +98,15 @@ void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too
 void reports_add(const struct hint *h, struct cluster_status *status); /* what problems_of_servers() reads */
 
 /* --- images.c, image_row.c --- */
-/* The verb "image-list": {"path", "after": the last "next"}, both optional -> {"images", "too_long": how many
- * paths were left out, "next" unless that was all} */
-json_t *images_run(void *ctx, const json_t *args, enum status *status);
+image_list_handler images_run;
 
 struct image_name {
 	const char *path;
 	uint64_t dir;
 	const char *file; /* in `dir` */
 };
-json_t *image_row(struct hint *h, const struct catalog_inode *i, const struct image_name *name); /* or NULL */
+void image_describe(struct hint *h, struct arena *a, const struct catalog_inode *i,
+                    const struct image_name *name, struct image_row *row); /* name NULL: it has none */
 
 /* --- join.c --- */
 invite_handler join_run_invite;
@@ -131,14 +126,9 @@ struct status_server *hint_add_server(const struct hint *h, struct cluster_statu
                                       const struct catalog_server *s);
 
 /* --- trash.c --- */
-/* The verb "trash-list": {"path", "after"}, both optional -> {"entries": those at and below the path, and the
- * deleted directories above it, "next": the next "after" if there are more, "named": the inode that has the
- * path now, "was_restored": that one, "seen", "keep_s"} */
-json_t *trash_run_list(void *ctx, const json_t *args, enum status *status);
-/* "trash-restore": {"ids"} -> {"outcomes": a word for each}. None may be the directory of another. */
-json_t *trash_run_restore(void *ctx, const json_t *args, enum status *status);
-/* "trash-purge": {"ids", "seen": of the list that had them} -> {}. A directory has to follow its entries. */
-json_t *trash_run_purge(void *ctx, const json_t *args, enum status *status);
+trash_list_handler trash_run_list;
+trash_restore_handler trash_run_restore;
+trash_purge_handler trash_run_purge;
 
 /* --- vote.c --- */
 vote_handler vote_run;

@@ -26,49 +26,35 @@ static const char *explain(enum status status)
 	}
 }
 
-static uint64_t take(const json_t *args, const char *key, enum project_setting setting, uint8_t *given)
+static bool take_sites(struct admin_call *call, const struct text_list *names, struct msg_op_project *op)
 {
-	const json_t *value = json_object_get(args, key);
-
-	*given |= value ? (uint8_t)setting : 0;
-	return MIN((uint64_t)json_integer_value(value), SETTING_MAX);
-}
-
-/* These return what is wrong, to be given to mem_free(), or NULL. */
-static char *take_sites(struct hint *h, const json_t *list, struct msg_op_project *op)
-{
-	const json_t *name;
-	size_t i;
-
-	op->given |= list ? SETTING_SITES : 0;
-	op->sites = json_array_size(list) > 0 ? 0 : SITES_ALL;
-	json_array_foreach(list, i, name) {
-		const uint16_t site = hint_site_called(h, json_string_value(name));
+	op->sites = names->n > 0 ? 0 : SITES_ALL;
+	FOR_EACH_IN(name, names) {
+		const uint16_t site = hint_site_called(call->ctx, name);
 
 		if (!site)
-			return mem_printf("no site is called \"%.40s\"; see distcloud site list",
-			                  json_is_string(name) ? json_string_value(name) : "");
+			return admin_reject(call, STATUS_INVALID,
+			                    "no site is called \"%.40s\"; see distcloud site list", name);
 		op->sites |= (uint64_t)1 << (site - 1);
 	}
-	return NULL;
+	return true;
 }
 
-static char *take_networks(const json_t *list, struct msg_op_project *op, uint8_t *bytes)
+static bool take_networks(struct admin_call *call, const struct text_list *list, struct msg_op_project *op)
 {
-	const json_t *text;
+	uint8_t *bytes = arena_alloc(call->arena, PROJECT_NETWORKS_MAX * EXPORT_PREFIX_BYTES);
 	struct prefix p;
-	size_t i;
 
-	op->given |= list ? SETTING_NFS : 0;
-	if (json_array_size(list) > PROJECT_NETWORKS_MAX)
-		return mem_printf("a project is exported to %d networks at most", PROJECT_NETWORKS_MAX);
-	json_array_foreach(list, i, text) {
-		if (!json_is_string(text) || prefix_parse(json_string_value(text), &p) < 0)
-			return mem_printf("--nfs takes networks such as 10.7.0.0/24");
+	if (list->n > PROJECT_NETWORKS_MAX)
+		return admin_reject(call, STATUS_INVALID, "a project is exported to %d networks at most",
+		                    PROJECT_NETWORKS_MAX);
+	for (size_t i = 0; i < list->n; i++) {
+		if (prefix_parse(list->at[i], &p) < 0)
+			return admin_reject(call, STATUS_INVALID, "--nfs takes networks such as 10.7.0.0/24");
 		prefix_encode(&p, bytes + i * EXPORT_PREFIX_BYTES);
 	}
-	op->nfs = (struct span){bytes, (uint32_t)json_array_size(list) * EXPORT_PREFIX_BYTES};
-	return NULL;
+	op->nfs = (struct span){bytes, (uint32_t)list->n * EXPORT_PREFIX_BYTES};
+	return true;
 }
 
 /* "lost-2.1" is what a restore takes if "lost-2" exists. */
@@ -78,53 +64,48 @@ static bool is_reserved(const char *name)
 	       (strncmp(name, "lost-", 5) == 0 && name[5] && !name[5 + strspn(name + 5, "0123456789.")]);
 }
 
-static char *objection(struct hint *h, const struct msg_op_project *op, const char *name, enum status *why)
+static bool is_possible(struct admin_call *call, const struct msg_op_project *op, const char *name)
 {
+	struct hint *h = call->ctx;
 	struct catalog_project p;
 	project_t other = 0;
+	enum status why;
 
-	if (op->what == PROJECT_CREATE && name && is_reserved(name))
-		return mem_printf("that name is reserved: \"default\" is everything outside projects, and a "
-		                  "restore makes lost-NUMBER");
-	*why = catalog_can_project(h->catalog, op, &other);
-	if (*why == STATUS_BUSY && catalog_project(h->catalog, other, &p))
-		return mem_printf("project %s is exported to one of these networks: a client gets one project",
-		                  p.name);
-	return *why == STATUS_OK ? NULL : mem_printf("%s", explain(*why));
+	if (op->what == PROJECT_CREATE && is_reserved(name))
+		return admin_reject(call, STATUS_INVALID, "that name is reserved: \"default\" is everything "
+		                    "outside projects, and a restore makes lost-NUMBER");
+	why = catalog_can_project(h->catalog, op, &other);
+	if (why == STATUS_BUSY && catalog_project(h->catalog, other, &p))
+		return admin_reject(call, why, "project %s is exported to one of these networks: a client gets "
+		                    "one project", p.name);
+	return why == STATUS_OK || admin_reject(call, why, "%s", explain(why));
 }
 
-json_t *project_run(void *ctx, const json_t *args, enum status *status)
+bool project_run(struct admin_call *call, const struct project_order *in, struct no_fields *out UNUSED)
 {
-	struct hint *h = ctx;
-	const char *name = json_string_value(json_object_get(args, "name"));
-	uint8_t networks[PROJECT_NETWORKS_MAX * EXPORT_PREFIX_BYTES];
+	struct hint *h = call->ctx;
 	struct msg m = {.type = MSG_TYPE_op_project};
 	struct msg_op_project *op = &m.op_project;
-	enum status why = STATUS_INVALID;
-	char *wrong;
-	json_t *o;
 
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (!admin_leads(call))
+		return false;
 	op->slot = 0xffff;
-	op->what = (uint8_t)json_integer_value(json_object_get(args, "what"));
-	op->name = (struct span){(const uint8_t *)name, name ? (uint32_t)strlen(name) : 0};
-	op->nonce = (uint64_t)json_integer_value(json_object_get(args, "nonce"));
+	op->what = (uint8_t)in->what;
+	op->name = (struct span){(const uint8_t *)in->name, (uint32_t)strlen(in->name)};
+	op->nonce = in->nonce;
 	op->now = h->env->wall(h->env);
-	op->quota_pages = take(args, "quota_bytes", SETTING_QUOTA, &op->given);
-	op->quota_pages = DIV_UP(op->quota_pages, PAGE_BYTES);
-	op->files_max = take(args, "files_max", SETTING_FILES, &op->given);
-	op->iops = take(args, "iops", SETTING_IOPS, &op->given);
-	op->rate = take(args, "rate", SETTING_RATE, &op->given);
-	if (!(wrong = take_sites(h, json_object_get(args, "sites"), op)) &&
-	    !(wrong = take_networks(json_object_get(args, "nfs"), op, networks)) &&
-	    !(wrong = objection(h, op, name, &why))) {
-		order_request(h, &m, explain);
-		return json_object();
-	}
-	o = admin_refuse(status, why, wrong);
-	mem_free(wrong);
-	return o;
+	op->given = (uint8_t)(in->has.quota_bytes * SETTING_QUOTA | in->has.files_max * SETTING_FILES |
+	                      in->has.iops * SETTING_IOPS | in->has.rate * SETTING_RATE |
+	                      in->has.sites * SETTING_SITES | in->has.nfs * SETTING_NFS);
+	op->quota_pages = DIV_UP(MIN(in->quota_bytes, SETTING_MAX), PAGE_BYTES);
+	op->files_max = MIN(in->files_max, SETTING_MAX);
+	op->iops = MIN(in->iops, SETTING_MAX);
+	op->rate = MIN(in->rate, SETTING_MAX);
+	if (!take_sites(call, &in->sites, op) || !take_networks(call, &in->nfs, op) ||
+	    !is_possible(call, op, in->name))
+		return false;
+	order_request(h, &m, explain);
+	return true;
 }
 
 char *project_needs_server(struct hint *h, server_id_t server, uint16_t site)

@@ -1,5 +1,4 @@
-/* What the leader says of projects: to administrators, and as the status to a project's members.
- * distcloud(8) lists the keys. */
+/* What the leader says of projects: to administrators, and as the status to a project's members. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
@@ -27,11 +26,11 @@ bool project_called(struct hint *h, const char *name, struct catalog_project *ou
 
 /* --- one project --- */
 
-static json_t *brief_json(struct hint *h, const struct catalog_project *p)
+static void summarise(struct hint *h, struct arena *arena, const struct catalog_project *p,
+                      struct project_summary *o)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const uint64_t allowed = map_project_sites(map, p->number);
-	json_t *o = json_object(), *sites = json_array();
 	struct project_activity a;
 	struct project_usage u;
 
@@ -39,104 +38,82 @@ static json_t *brief_json(struct hint *h, const struct catalog_project *p)
 	shares_activity(h, p->number, &a);
 	for (unsigned i = 0; i < map->sites && allowed != SITES_ALL; i++)
 		if (allowed >> (map->site[i].id - 1) & 1)
-			(void)json_array_append_new(sites, admin_text(map->site[i].name));
-	admin_put_text(o, "name", p->name);
-	admin_put(o, "number", p->number);
-	admin_put_bool(o, "removing", p->removing);
-	admin_put(o, "bytes", u.pages * PAGE_BYTES);
-	admin_put(o, "quota_bytes", p->quota_pages * PAGE_BYTES);
-	admin_put(o, "files", u.files);
-	admin_put(o, "files_max", p->files_max);
-	admin_put(o, "ops_per_second", a.ops);
-	admin_put(o, "iops", p->iops);
-	admin_put(o, "bytes_per_second", a.bytes);
-	admin_put(o, "rate", p->rate);
-	admin_put(o, "throttled_permille", a.throttled_permille);
-	admin_put(o, "throttled_ms", a.throttled_ms);
-	(void)json_object_set_new(o, "sites", sites);
-	return o;
+			LIST_APPEND(arena, &o->sites, map->site[i].name);
+	o->name = arena_text(arena, p->name);
+	o->number = p->number;
+	o->removing = p->removing;
+	o->bytes = u.pages * PAGE_BYTES;
+	o->quota_bytes = p->quota_pages * PAGE_BYTES;
+	o->files = u.files;
+	o->files_max = p->files_max;
+	o->ops_per_second = a.ops;
+	o->iops = p->iops;
+	o->bytes_per_second = a.bytes;
+	o->rate = p->rate;
+	o->throttled_permille = a.throttled_permille;
+	o->throttled_ms = a.throttled_ms;
 }
 
-/* Its access servers; with_cores: and the core servers that may store it. */
-static void add_servers(struct hint *h, struct cluster_status *status, project_t number, bool with_cores)
+static bool is_member(struct hint *h, const struct catalog_server *s, project_t number)
 {
-	const struct map *map = catalog_map(h->catalog);
-	struct catalog_server s = {0};
 	struct catalog_cert cert;
 
-	status->has.servers = true;
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		const bool member = sess_project(h, s.session) == number ||
-		                    (catalog_cert(h->catalog, s.id, &cert) && cert.project == number);
-
-		if (s.kind == SERVER_CORE ? with_cores && map_allows_site(map, project_root(number), s.site)
-		                          : member)
-			hint_add_server(h, status, &s);
-	}
+	return s->kind != SERVER_CORE && (sess_project(h, s->session) == number ||
+	                                  (catalog_cert(h->catalog, s->id, &cert) && cert.project == number));
 }
 
-static json_t *members_json(struct hint *h, project_t number)
-{
-	LOCAL_ARENA(a);
-	struct cluster_status *members = status_new(&a);
-	json_t *list;
-
-	add_servers(h, members, number, false);
-	list = servers_to_json(&members->servers);
-	return list;
-}
-
-static json_t *full_json(struct hint *h, const struct catalog_project *p)
+static void describe(struct hint *h, struct arena *a, const struct catalog_project *p,
+                     struct project_details *o)
 {
 	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), p->number);
-	json_t *o = brief_json(h, p), *networks = json_array();
+	struct catalog_server s = {0};
 	char text[PREFIX_TEXT_MAX];
 	struct catalog_tls tls;
 
+	summarise(h, a, p, &o->summary);
 	catalog_tls(h->catalog, &tls);
 	for (unsigned i = 0; i < p->networks; i++) {
 		prefix_format(&p->network[i], text);
-		(void)json_array_append_new(networks, admin_text(text));
+		LIST_APPEND(a, &o->nfs, arena_text(a, text));
 	}
-	admin_put(o, "data_sites", map_safety_in(catalog_map(h->catalog), allowed).sites);
-	(void)json_object_set_new(o, "safety", json_sprintf("%s%s", safety_in(h, allowed),
-	                                                    health_local_exception(h, p->number)));
-	admin_put(o, "outside", catalog_outside(h->catalog, p->number));
-	admin_put_bool(o, "old_sites_in_use", catalog_places_by_old_sites(h->catalog, p->number));
-	admin_put_bool(o, "isolated", tls.mode == TLS_DEMANDED);
-	(void)json_object_set_new(o, "nfs", networks);
-	(void)json_object_set_new(o, "members", members_json(h, p->number));
-	return o;
+	o->data_sites = map_safety_in(catalog_map(h->catalog), allowed).sites;
+	o->safety = arena_printf(a, "%s%s", safety_in(h, allowed), health_local_exception(h, p->number));
+	o->outside = catalog_outside(h->catalog, p->number);
+	o->old_sites_in_use = catalog_places_by_old_sites(h->catalog, p->number);
+	o->isolated = tls.mode == TLS_DEMANDED;
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (is_member(h, &s, p->number))
+			LIST_NEW(a, &o->members, .id = s.id, .kind = SERVER_ACCESS,
+			         .state = hint_server_state(h, &s), .site = hint_site_name(h, s.site),
+			         .addr = arena_text(a, s.addr));
 }
 
 /* --- the verbs --- */
 
-json_t *project_run_list(void *ctx, const json_t *args, enum status *status)
+bool project_run_list(struct admin_call *call, const struct no_fields *in UNUSED,
+                      struct project_list_reply *out)
 {
-	struct hint *h = ctx;
+	struct hint *h = call->ctx;
 	struct catalog_project p = {0};
-	json_t *list;
 
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	list = json_array();
+	if (!admin_leads(call))
+		return false;
 	while (catalog_project_next(h->catalog, p.number, &p))
-		if (project_sees(admin_asker(args), project_root(p.number)))
-			(void)json_array_append_new(list, brief_json(h, &p));
-	return json_pack("{s:o}", "projects", list);
+		if (project_sees(call->asker, project_root(p.number)))
+			summarise(h, call->arena, &p, LIST_NEW(call->arena, &out->projects, 0));
+	return true;
 }
 
-json_t *project_run_show(void *ctx, const json_t *args, enum status *status)
+bool project_run_show(struct admin_call *call, const struct project_query *in, struct project_details *out)
 {
-	struct hint *h = ctx;
-	const char *name = json_string_value(json_object_get(args, "name"));
 	struct catalog_project p;
 
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (name && project_called(h, name, &p) && project_sees(admin_asker(args), project_root(p.number)))
-		return full_json(h, &p);
-	return admin_refuse(status, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
+	if (!admin_leads(call))
+		return false;
+	if (!project_called(call->ctx, in->name, &p) || !project_sees(call->asker, project_root(p.number)))
+		return admin_reject(call, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
+	describe(call->ctx, call->arena, &p, out);
+	return true;
 }
 
 /* --- status --- */
@@ -210,8 +187,13 @@ bool project_status(struct admin_call *call, struct cluster_status *out)
 		return admin_reject(call, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (!catalog_project(h->catalog, number, &p))
 		return admin_reject(call, STATUS_NOT_FOUND, "this machine's project was removed");
-	(void)json_object_set_new(root->other, "project", full_json(h, &p));
-	add_servers(h, root, number, true);
+	describe(h, call->arena, &p, &root->project);
+	root->has.servers = true; /* its access servers, and the core servers that may store it */
+	for (struct catalog_server s = {0}; catalog_server_next(h->catalog, s.id, &s);)
+		if (s.kind == SERVER_CORE
+		            ? map_allows_site(catalog_map(h->catalog), project_root(number), s.site)
+		            : is_member(h, &s, number))
+			hint_add_server(h, root, &s);
 	problems_begin(root);
 	judge_project(h, number, root);
 	health_judge_local(h, root, number);

@@ -13,18 +13,10 @@
 #define ROWS_MAX 500
 #define RECORDS_LOOKED_AT 10000
 #define ENTRIES_OF_PAGE 50000u /* in directories, to find paths; also the most for one name */
-#define IDS_MAX 256
 
 static struct span span_of(const char *text)
 {
 	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
-}
-
-static json_t *refuse_follower(const struct hint *h, enum status *status)
-{
-	if (h->leader->elected && h->leader->ready)
-		return NULL;
-	return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 }
 
 /* --- the list --- */
@@ -40,7 +32,8 @@ struct listing {
 	unsigned entries; /* looked at, in directories */
 	uint64_t chain[TREE_DEPTH_MAX];
 	struct tree_level level[TREE_DEPTH_MAX]; /* where the last name of each depth was found */
-	json_t *rows;
+	struct arena *arena;
+	struct trash_entry_list *rows;
 };
 
 static bool take_top(struct listing *l, const char *path)
@@ -180,41 +173,40 @@ static int levels_below(const char *path, const char *top)
 	return n;
 }
 
-static const char *type_of(const struct msg_r_inode *i)
+static enum trash_type type_of(const struct msg_r_inode *i)
 {
 	if (S_ISREG(i->mode))
-		return i->sharing & SHARING_SNAPSHOT ? "snapshot" : "file";
-	return S_ISDIR(i->mode) ? "directory" : "other";
+		return i->sharing & SHARING_SNAPSHOT ? TRASH_SNAPSHOT : TRASH_FILE;
+	return S_ISDIR(i->mode) ? TRASH_DIRECTORY : TRASH_OTHER;
 }
 
-static json_t *row_of(struct listing *l, const struct catalog_deleted *d, const struct catalog_inode *i)
+static struct trash_entry *new_row(struct listing *l, const struct catalog_deleted *d,
+                                   const struct catalog_inode *i)
 {
 	const uint64_t keep_ms = (uint64_t)catalog_policy(l->h->catalog).time[POLICY_TRASH].seconds * 1000;
 	const uint64_t ends = d->kept_at + keep_ms;
 	const uint64_t origin = catalog_snapshot_origin(l->h->catalog, d->ino);
-	json_t *o = json_object();
+	struct trash_entry *o = LIST_NEW(l->arena, l->rows, .id = d->ino, .type = type_of(&i->fields));
 	struct catalog_inode of;
 	uint64_t now;
 	const bool taken = l->dir_now && catalog_lookup(l->h->catalog, l->dir_now, span_of(d->name), &now);
 
-	admin_put(o, "id", d->ino);
-	admin_put_text(o, "type", type_of(&i->fields));
-	admin_put(o, "size", S_ISDIR(i->fields.mode) ? 0 : i->fields.size);
-	admin_put(o, "bytes", (i->fields.pages + i->retained) * PAGE_BYTES);
-	admin_put(o, "uid", i->fields.uid);
-	admin_put(o, "gid", i->fields.gid);
-	admin_put(o, "mode", i->fields.mode & 07777);
-	admin_put(o, "deleted_ms", d->wall / NSEC_MSEC);
-	admin_put_bool(o, "open", !d->kept);
+	o->size = S_ISDIR(i->fields.mode) ? 0 : i->fields.size;
+	o->bytes = (i->fields.pages + i->retained) * PAGE_BYTES;
+	o->uid = i->fields.uid;
+	o->gid = i->fields.gid;
+	o->mode = i->fields.mode & 07777;
+	o->deleted_ms = d->wall / NSEC_MSEC;
+	o->open = !d->kept;
 	if (d->kept)
-		admin_put(o, "left_s", (ends - MIN(ends, trash_clock(l->h))) / 1000);
-	admin_put(o, "index", d->index);
-	admin_put(o, "directory", d->dir);
-	admin_put_bool(o, "directory_deleted", !l->dir_named);
-	admin_put_bool(o, "taken", taken);
-	admin_put_bool(o, "superseded", taken && catalog_undeleted(l->h->catalog, now) > d->index);
+		FIELD_SET(o, left_s, (ends - MIN(ends, trash_clock(l->h))) / 1000);
+	o->index = d->index;
+	o->directory = d->dir;
+	o->directory_deleted = !l->dir_named;
+	o->taken = taken;
+	o->superseded = taken && catalog_undeleted(l->h->catalog, now) > d->index;
 	if (origin && catalog_inode(l->h->catalog, origin, &of))
-		admin_put_bool(o, "file_gone", of.fields.nlink == 0 && !of.deleted);
+		FIELD_SET(o, file_gone, of.fields.nlink == 0 && !of.deleted);
 	return o;
 }
 
@@ -228,11 +220,10 @@ static void add_row(struct listing *l, const struct catalog_deleted *d)
 	if ((below >= 0 || above > 0) && catalog_inode(l->h->catalog, d->ino, &i) &&
 	    (S_ISDIR(i.fields.mode) ? !d->unwanted || catalog_deleted_in(l->h->catalog, d->ino)
 	                            : below >= 0 && !d->unwanted)) {
-		json_t *o = row_of(l, d, &i);
+		struct trash_entry *o = new_row(l, d, &i);
 
-		(void)json_object_set_new(o, "path", admin_path(path));
-		(void)json_object_set_new(o, "depth", json_integer(below >= 0 ? below : -above));
-		(void)json_array_append_new(l->rows, o);
+		o->path = arena_text(l->arena, path);
+		o->depth = below >= 0 ? below : -above;
 	}
 	mem_free(path);
 }
@@ -243,7 +234,7 @@ static bool fill(struct listing *l, project_t asker, struct catalog_deleted *at)
 	if (asker && !project_sees(asker, at->dir))
 		*at = (struct catalog_deleted){.dir = project_root(asker)};
 	for (unsigned n = 0; n < RECORDS_LOOKED_AT; n++) {
-		if (json_array_size(l->rows) == ROWS_MAX || l->entries > ENTRIES_OF_PAGE)
+		if (l->rows->n == ROWS_MAX || l->entries > ENTRIES_OF_PAGE)
 			break;
 		if (!catalog_deleted_next(l->h->catalog, at) || !project_sees(asker, at->ino))
 			return false;
@@ -257,54 +248,45 @@ static bool fill(struct listing *l, project_t asker, struct catalog_deleted *at)
 	return true;
 }
 
-json_t *trash_run_list(void *ctx, const json_t *args, enum status *status)
+bool trash_run_list(struct admin_call *call, const struct trash_query *in, struct trash_page *out)
 {
-	struct listing l = {.h = ctx};
-	char bytes[PATH_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes));
-	const json_t *after = json_object_get(args, "after");
-	struct catalog_deleted at = {.dir = (uint64_t)json_integer_value(json_array_get(after, 0)),
-	                             .ino = (uint64_t)json_integer_value(json_array_get(after, 1))};
-	json_t *o = refuse_follower(l.h, status);
+	struct listing l = {.h = call->ctx, .arena = call->arena, .rows = &out->entries};
+	struct catalog_deleted at = {0};
 	uint64_t named;
 
-	if (o)
-		return o;
-	if (!take_top(&l, path ? path : ""))
-		return admin_refuse(status, STATUS_INVALID,
+	if (!admin_leads(call))
+		return false;
+	if (!take_top(&l, in->path))
+		return admin_reject(call, STATUS_INVALID,
 		                    "that path is too long, or has . or .. in it; give "
 		                    "it from the mount point on, or from the root of the datastore");
-	l.rows = json_array();
-	o = json_pack("{s:o}", "entries", l.rows);
-	if (fill(&l, admin_asker(args), &at))
-		(void)json_object_set_new(o, "next",
-		                          json_pack("[I, I]", (json_int_t)at.dir, (json_int_t)at.ino));
+	if (in->after.n == 2)
+		at = (struct catalog_deleted){.dir = in->after.at[0], .ino = in->after.at[1]};
+	if (fill(&l, call->asker, &at)) {
+		numbers_append(call->arena, &out->next, at.dir);
+		numbers_append(call->arena, &out->next, at.ino);
+	}
 	named = inode_at(l.h, l.top);
-	named = named == FILE_ROOT || project_sees(admin_asker(args), named) ? named : 0;
-	admin_put(o, "named", named);
-	admin_put_bool(o, "was_restored", catalog_undeleted(l.h->catalog, named) != 0);
-	admin_put(o, "seen", catalog_applied(l.h->catalog));
-	admin_put(o, "keep_s", catalog_policy(l.h->catalog).time[POLICY_TRASH].seconds);
-	return o;
+	out->named = named == FILE_ROOT || project_sees(call->asker, named) ? named : 0;
+	out->was_restored = catalog_undeleted(l.h->catalog, out->named) != 0;
+	out->seen = catalog_applied(l.h->catalog);
+	out->keep_s = catalog_policy(l.h->catalog).time[POLICY_TRASH].seconds;
+	return true;
 }
 
 /* --- orders --- */
 
-/* Returns the refusal, or NULL. For a member, another project's inode is like one that does not exist: 0. */
-static json_t *take_ids(struct hint *h, const json_t *args, uint64_t id[IDS_MAX], unsigned *n,
-                        enum status *status)
+static bool accepts(struct admin_call *call, const struct trash_order *in)
 {
-	const json_t *ids = json_object_get(args, "ids");
+	if (in->ids.n > TRASH_IDS_MAX)
+		return admin_reject(call, STATUS_INVALID, "\"ids\" is a list of at most 256 numbers");
+	return admin_leads(call);
+}
 
-	*n = 0;
-	if (!json_is_array(ids) || json_array_size(ids) > IDS_MAX)
-		return admin_refuse(status, STATUS_INVALID, "\"ids\" is a list of at most 256 numbers");
-	for (; *n < json_array_size(ids); ++*n) {
-		const uint64_t ino = (uint64_t)json_integer_value(json_array_get(ids, *n));
-
-		id[*n] = project_sees(admin_asker(args), ino) ? ino : 0;
-	}
-	return refuse_follower(h, status);
+/* For a member, another project's inode is like one that does not exist: 0. */
+static uint64_t visible(const struct admin_call *call, uint64_t ino)
+{
+	return project_sees(call->asker, ino) ? ino : 0;
 }
 
 static const char *explain(enum status status UNUSED)
@@ -314,18 +296,18 @@ static const char *explain(enum status status UNUSED)
 
 static const char *outcome_word(enum status plan)
 {
-	static const char *const words[] = {
-		[STATUS_OK] = "restored",
-		[STATUS_PENDING] = "merged",
-		[STATUS_EXISTS] = "taken",
-		[STATUS_NOT_PERMITTED] = "other-rights",
-		[STATUS_SEALED] = "more-users",
-		[STATUS_MOVED] = "other-group",
-		[STATUS_NOT_FOUND] = "no-directory",
-		[STATUS_RANGE] = "too-many-snapshots",
+	static const enum trash_outcome words[] = {
+		[STATUS_OK] = TRASH_RESTORED,
+		[STATUS_PENDING] = TRASH_MERGED,
+		[STATUS_EXISTS] = TRASH_TAKEN,
+		[STATUS_NOT_PERMITTED] = TRASH_OTHER_RIGHTS,
+		[STATUS_SEALED] = TRASH_MORE_USERS,
+		[STATUS_MOVED] = TRASH_OTHER_GROUP,
+		[STATUS_NOT_FOUND] = TRASH_NO_DIRECTORY,
+		[STATUS_RANGE] = TRASH_TOO_MANY_SNAPSHOTS,
 	};
 
-	return plan < ARRAY_LEN(words) && words[plan] ? words[plan] : "gone";
+	return trash_outcome_name(plan < ARRAY_LEN(words) && words[plan] ? words[plan] : TRASH_GONE);
 }
 
 /* A question may come twice, so an inode that has its name back counts as restored. */
@@ -347,42 +329,34 @@ static enum status restore_one(struct hint *h, uint64_t ino)
 	return STATUS_OK;
 }
 
-json_t *trash_run_restore(void *ctx, const json_t *args, enum status *status)
+bool trash_run_restore(struct admin_call *call, const struct trash_order *in, struct trash_restore_reply *out)
 {
-	struct hint *h = ctx;
-	uint64_t id[IDS_MAX];
-	unsigned n;
-	json_t *outcomes = take_ids(h, args, id, &n, status);
+	struct hint *h = call->ctx;
 
-	if (outcomes)
-		return outcomes;
+	if (!accepts(call, in))
+		return false;
 	/* Repeated questions must not fill the queue while a recall takes long. */
-	if (h->leader->requests.own > 4 * IDS_MAX)
-		return admin_refuse(status, STATUS_BUSY, "earlier orders still wait; repeat the command");
-	outcomes = json_array();
-	for (unsigned k = 0; k < n; k++)
-		(void)json_array_append_new(outcomes, json_string(outcome_word(restore_one(h, id[k]))));
-	return json_pack("{s:o}", "outcomes", outcomes);
+	if (h->leader->requests.own > 4 * TRASH_IDS_MAX)
+		return admin_reject(call, STATUS_BUSY, "earlier orders still wait; repeat the command");
+	for (size_t k = 0; k < in->ids.n; k++)
+		LIST_APPEND(call->arena, &out->outcomes,
+		            outcome_word(restore_one(h, visible(call, in->ids.at[k]))));
+	return true;
 }
 
-json_t *trash_run_purge(void *ctx, const json_t *args, enum status *status)
+bool trash_run_purge(struct admin_call *call, const struct trash_order *in, struct no_fields *out UNUSED)
 {
-	struct hint *h = ctx;
 	struct msg op = {.type = MSG_TYPE_op_trash_purge};
-	uint8_t inos[IDS_MAX * 8];
-	uint64_t id[IDS_MAX];
-	unsigned n;
-	json_t *refusal = take_ids(h, args, id, &n, status);
+	uint8_t inos[TRASH_IDS_MAX * 8];
 
-	if (refusal)
-		return refusal;
-	for (unsigned k = 0; k < n; k++)
-		put_u64le(inos + (size_t)k * 8, id[k]);
-	op.op_trash_purge =
-		(struct msg_op_trash_purge){.slot = 0xffff,
-	                                    .inos = {inos, n * 8},
-	                                    .seen = (uint64_t)json_integer_value(json_object_get(args, "seen")),
-	                                    .cause = TRASH_ORDERED};
-	order_propose(h, &op);
-	return json_object();
+	if (!accepts(call, in))
+		return false;
+	for (size_t k = 0; k < in->ids.n; k++)
+		put_u64le(inos + k * 8, visible(call, in->ids.at[k]));
+	op.op_trash_purge = (struct msg_op_trash_purge){.slot = 0xffff,
+	                                                .inos = {inos, (uint32_t)in->ids.n * 8},
+	                                                .seen = in->seen,
+	                                                .cause = TRASH_ORDERED};
+	order_propose(call->ctx, &op);
+	return true;
 }

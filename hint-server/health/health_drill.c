@@ -11,9 +11,9 @@ static const char remedy[] =
 	"wait: a drill has caused this, and ends it by itself; distcloud drill stop ends it now";
 
 /* Servers go on writing without the targets, so replicas become stale. */
-static bool is_caused(const json_t *running, const struct status_problem *p)
+static bool is_caused(const struct running_drill *running, const struct status_problem *p)
 {
-	return drill_lists(running, "targets", p->server) || p->code == PROBLEM_FILES_STALE ||
+	return numbers_have(&running->outline.targets, p->server) || p->code == PROBLEM_FILES_STALE ||
 	       p->code == PROBLEM_BLOCKS_STALE;
 }
 
@@ -28,7 +28,7 @@ static void mark(struct cluster_status *status, struct status_problem *p)
 }
 
 /* A check may stand for a whole machine or site, and then names no server. */
-static void mark_problems(struct cluster_status *status, const json_t *running)
+static void mark_problems(struct cluster_status *status, const struct running_drill *running)
 {
 	bool all = true;
 
@@ -43,43 +43,40 @@ static void mark_problems(struct cluster_status *status, const json_t *running)
 	problems_sum_up(status);
 }
 
-static void judge_reports(struct cluster_status *status, const json_t *failed, const json_t *last)
+static void judge_reports(struct cluster_status *status, const struct drill_state *state)
 {
-	const enum drill_result result = drill_result_of(last);
+	const struct drill_report *last = &state->last;
 
-	if (failed)
-		PROBLEM_ADD(status, DRILL_FAILED, .name = drill_text(failed, "what"),
-		            .detail = drill_text(failed, "why"));
-	if (last && !json_object_get(last, "dismissed") && result != DRILL_RESULT_PASSED &&
-	    result != DRILL_RESULT_FAILED)
-		PROBLEM_ADD(status, DRILL_SKIPPED, .name = drill_text(last, "host"),
-		            .other = drill_text(last, "result"), .detail = drill_text(last, "why"));
+	if (state->has.failed)
+		PROBLEM_ADD(status, DRILL_FAILED, .name = state->failed.outline.what,
+		            .detail = state->failed.why);
+	if (state->has.last && !last->dismissed && last->result != DRILL_RESULT_PASSED &&
+	    last->result != DRILL_RESULT_FAILED)
+		PROBLEM_ADD(status, DRILL_SKIPPED, .name = last->outline.host,
+		            .other = FIELD_TEXT_OF(drill_report, last, result), .detail = last->why);
 }
 
-static void judge_schedule(struct hint *h, struct cluster_status *status, const json_t *schedule)
+static void judge_schedule(struct hint *h, struct cluster_status *status, const struct drill_schedule *s)
 {
-	const uint64_t now = drill_now_ms(h), since = now - MIN(now, drill_number(schedule, "turn_ms"));
+	const uint64_t now = drill_now_ms(h), since = now - MIN(now, s->turn_ms);
 
-	if (schedule && since > drill_number(schedule, "period_s") * 1000 + LATE_MS)
-		PROBLEM_ADD(status, DRILL_OVERDUE, .name = drill_text(schedule, "host"), .n = since / HOUR_MS,
-		            .other = drill_text(schedule, "at"));
+	if (since > s->period_s * 1000 + LATE_MS)
+		PROBLEM_ADD(status, DRILL_OVERDUE, .name = s->host, .n = since / HOUR_MS, .other = s->at);
 }
 
 void health_judge_drills(struct hint *h, struct cluster_status *status)
 {
-	const json_t *running;
-	json_t *state;
+	const struct running_drill *running = &status->drill.running;
 
 	if (!catalog_drills(h->catalog).version)
 		return;
-	state = drill_state(h);
-	running = json_object_get(state, "running");
-	if (running)
-		PROBLEM_ADD(status, DRILL_RUNNING, .name = drill_text(running, "host"),
-		            .detail = drill_text(running, "what"));
-	if (drill_number(running, "fault_ms"))
+	FIELD_SET(status, drill, drill_state(h, status->arena));
+	if (status->drill.has.running)
+		PROBLEM_ADD(status, DRILL_RUNNING, .name = running->outline.host,
+		            .detail = running->outline.what);
+	if (running->fault_ms)
 		mark_problems(status, running);
-	judge_reports(status, json_object_get(state, "failed"), json_object_get(state, "last"));
-	judge_schedule(h, status, json_object_get(state, "schedule"));
-	status_take(status, "drill", state); /* the catalog stores it as JSON */
+	judge_reports(status, &status->drill);
+	if (status->drill.has.schedule)
+		judge_schedule(h, status, &status->drill.schedule);
 }

@@ -7,20 +7,19 @@
 /* A voter that is down has a problem of its own. */
 void health_judge_notify(struct hint *h, struct cluster_status *status)
 {
-	json_t *state = notify_stored_state(h);
-	const bool mails = json_array_size(json_object_get(state, "mail")) > 0;
+	struct notify_record state;
+	LOCAL_ARENA(a);
 
+	notify_stored_state(h, &a, &state);
 	FOR_EACH_VOTER(h, v) {
-		const json_t *report = notify_voter_report(state, v->id);
-		const json_int_t age = notify_now_ms(h) - notify_number(report, "ms");
+		const struct voter_report *report = MAP_FIND(&state.voters, notify_id_text(&a, v->id));
+		const int64_t age = report ? notify_now_ms(h) - report->ms : 0;
 
 		if (!report || !v->vote || !hint_is_there(h, v))
 			continue;
-		if (mails && age > SILENT_MS)
+		if (state.mail.n > 0 && age > SILENT_MS)
 			PROBLEM_ADD(status, NOTIFY_SILENT, .server = v->id, .n = (uint64_t)age / 3600000);
-		else if (*notify_text(report, "failure"))
-			PROBLEM_ADD(status, NOTIFY_FAILED, .server = v->id,
-			            .detail = notify_text(report, "failure"));
+		else if (*report->failure)
+			PROBLEM_ADD(status, NOTIFY_FAILED, .server = v->id, .detail = report->failure);
 	}
-	json_decref(state);
 }

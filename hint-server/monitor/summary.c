@@ -160,7 +160,6 @@ void checks_take(struct checks *out, const struct cluster_status *status, enum s
 
 static void fill_summary(struct summary *s, const struct cluster_status *status)
 {
-	const json_t *drill = status_section(status, "drill"), *passed = json_object_get(drill, "passed");
 
 	*s = (struct summary){
 		.leader = status->leader, .term = status->term,
@@ -174,10 +173,8 @@ static void fill_summary(struct summary *s, const struct cluster_status *status)
 		.catalog_used = status->catalog_used, .catalog_bytes = status->catalog_bytes,
 		.local_groups = status->durability.groups, .local_waiting = status->durability.waiting_files,
 		.local_behind_ms = status->durability.behind_ms,
-		.drills = {!!json_object_get(drill, "schedule"), !!json_object_get(drill, "running"),
-		           (uint64_t)json_integer_value(json_object_get(passed, "time_ms")),
-		           (uint64_t)json_integer_value(json_object_get(passed, "stall_ms")),
-		           (uint64_t)json_integer_value(json_object_get(passed, "recovery_ms"))},
+		.drills = {status->drill.has.schedule, status->drill.has.running, status->drill.passed.time_ms,
+		           status->drill.passed.stall_ms, status->drill.passed.recovery_ms},
 	};
 	text_escape(s->safety, sizeof(s->safety), status->safety);
 }

@@ -8,7 +8,9 @@
 #include "common/admin/status/snapshots.h"
 #include "common/admin/status/table.h"
 #include "common/admin/verbs/catalog.h"
+#include "common/admin/verbs/drills.h"
 #include "common/admin/verbs/policy.h"
+#include "common/admin/verbs/projects.h"
 #include "common/admin/verbs/stats.h"
 
 #define HEALTH_WELL "healthy"
@@ -228,6 +230,8 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, trash_entries, JSON_KEY("trash.entries"), OPTIONAL) \
 	X(NUMBER, trash_bytes, JSON_KEY("trash.bytes"), OPTIONAL) \
 	X(OBJECT(status_durability), durability, OPTIONAL, DOC("if it was ever set")) \
+	X(OBJECT(drill_state), drill, OPTIONAL, DOC("if there was one, or a schedule")) \
+	X(OBJECT(project_details), project, OPTIONAL, DOC("on a member, which gets few of the other keys")) \
 	X(LIST(status_bad_page), bad_pages, OPTIONAL) \
 	X(LOCAL(json_t *), other) /* the sections without a row */ \
 	X(LOCAL(struct arena *), arena) /* has the status, and gets what is added to it */ \
@@ -270,8 +274,6 @@ bool problem_is_stall(const struct status_problem *p); /* of a repair or move; a
 json_t *status_section(const struct cluster_status *status, const char *key);
 void status_take(struct cluster_status *status, const char *key, json_t *value);
 json_t *servers_to_json(const struct server_list *servers);
-#define drill_phase_of(o) drill_phase_named(json_string_value(json_object_get(o, "phase")))
-#define drill_result_of(o) drill_result_named(json_string_value(json_object_get(o, "result")))
 
 /* --- the meanings of "up", from the narrowest; none holds for an unknown state --- */
 

@@ -81,11 +81,9 @@ bool rebuild_time_stands(const struct hint *h, const struct map_server *core)
 
 static bool drill_runs(struct hint *h)
 {
-	json_t *state = drill_state(h);
-	const bool runs = json_object_get(state, "running");
+	LOCAL_ARENA(a);
 
-	json_decref(state);
-	return runs;
+	return drill_state(h, &a).has.running;
 }
 
 static bool has_replicas(const struct hint *h, const struct catalog_server *s)

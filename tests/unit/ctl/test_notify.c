@@ -14,55 +14,64 @@
 static struct world {
 	int64_t now;
 	struct voter {
-		json_t *state;
+		char *state; /* as its file has it */
 		bool stopped, cut_off, mail_fails, reports_failure;
 	} voter[VOTERS];
 	json_t *told; /* {mark: time} */
-	json_t *programs, *drill;
+	struct program_list programs;
+	struct drill_report drill;
 	struct problem problem[64];
 	unsigned problems;
 	bool by_drill, test;
 	char sent[1 << 16]; /* "minute:voter event code, ...;" for each mail */
 	unsigned mails, program_runs;
-	json_t *last; /* message */
+	struct notify_message last;
+	struct arena arena;
 } w;
 
 static void begin(void)
 {
-	w = (struct world){.told = json_object(), .programs = json_object()};
+	w = (struct world){.told = json_object()};
 	for (unsigned i = 0; i < VOTERS; i++)
-		w.voter[i].state = json_object();
+		w.voter[i].state = mem_printf("{}");
 }
 
 static void end(void)
 {
 	for (unsigned i = 0; i < VOTERS; i++)
-		json_decref(w.voter[i].state);
+		mem_free(w.voter[i].state);
 	json_decref(w.told);
-	json_decref(w.programs);
-	json_decref(w.drill);
-	json_decref(w.last);
+	arena_free(&w.arena);
 }
 
 TestSuite(notify, .init = begin, .fini = end);
 
 #define HAVE(name, ...) (w.problem[w.problems++] = (struct problem){.code = PROBLEM_##name, __VA_ARGS__})
 
-static json_t *leaders_answer(void)
+static struct notify_settings *leaders_answer(void)
 {
-	json_t *o = json_pack("{s:[s, s], s:i, s:{}, s:[]}", "mail", "ops@example.org", "|/bin/sh", "after_s",
-	                      300, "told", "voters");
+	struct notify_settings *o = arena_alloc(ctl_arena(), sizeof(*o));
 	const char *mark;
 	json_t *at;
 
+	o->after_s = 300;
+	LIST_APPEND(ctl_arena(), &o->mail, "ops@example.org");
+	LIST_APPEND(ctl_arena(), &o->mail, "|/bin/sh");
 	json_object_foreach(w.told, mark, at)
-		notify_put(json_object_get(o, "told"), mark, w.now - json_integer_value(at));
+		LIST_NEW(ctl_arena(), &o->told, .name = mark,
+		         .value = (uint64_t)(w.now - json_integer_value(at)));
 	for (unsigned i = 0; i < VOTERS; i++)
-		json_array_append_new(json_object_get(o, "voters"),
-		                      json_pack("{s:i, s:b, s:i, s:s}", "id", i + 1, "heard",
-		                                !w.voter[i].cut_off, "age_ms", 0, "failure",
-		                                w.voter[i].reports_failure ? "no" : ""));
+		LIST_NEW(ctl_arena(), &o->voters, .id = i + 1, .heard = !w.voter[i].cut_off, .has.age_ms = true,
+		         .failure = w.voter[i].reports_failure ? "no" : "");
 	return o;
+}
+
+static struct notify_state state_of(unsigned i)
+{
+	struct notify_state state;
+
+	CHECK(FROM_JSON_TEXT(notify_state, ctl_arena(), w.voter[i].state, strlen(w.voter[i].state), &state));
+	return state;
 }
 
 static struct cluster_status *leaders_status(void)
@@ -74,53 +83,53 @@ static struct cluster_status *leaders_status(void)
 		LIST_APPEND(ctl_arena(), &status->checks, problem_check(status, &w.problem[i]));
 	FOR_EACH_IN(p, &status->checks)
 		p->drill = w.by_drill;
-	if (w.drill)
-		json_object_set(status->other, "drill", w.drill);
+	status->drill.last = w.drill;
 	return status;
 }
 
-static void note_mail(unsigned i, const json_t *way)
+static void note_mail(unsigned i, const struct notify_state *state, const struct channel *channel)
 {
-	json_t *marks = way_marks(way), *one;
-	size_t k;
+	const struct notify_message message = message_make("demo", "st", &channel->events, &state->problems);
+	const struct text_list marks = channel_marks(channel);
 
-	json_decref(w.last);
-	w.last = message_make("demo", "st", way_events(way), json_object_get(w.voter[i].state, "problems"));
+	arena_free(&w.arena);
+	CHECK(FROM_JSON(notify_message, &w.arena, arena_take_json(&w.arena, TO_JSON(notify_message, &message)),
+	                &w.last));
 	snprintf(w.sent + strlen(w.sent), 32, "%g:%u", (double)w.now / MINUTE, i + 1);
-	json_array_foreach(json_object_get(w.last, "events"), k, one)
-		snprintf(w.sent + strlen(w.sent), 64, "%s %s %s", k ? "," : "", ctl_text(one, "event"),
-		         ctl_text(one, "code"));
+	FOR_EACH_IN(one, &w.last.events)
+		snprintf(w.sent + strlen(w.sent), 64, "%s %s %s", one != w.last.events.at[0] ? "," : "",
+		         event_kind_name(one->event), one->code);
 	snprintf(w.sent + strlen(w.sent), 2, ";");
-	json_array_foreach(marks, k, one)
+	FOR_EACH_IN(mark, &marks)
 		if (!w.voter[i].cut_off)
-			notify_put(w.told, json_string_value(one), w.now);
+			json_object_set_new(w.told, mark, json_integer(w.now));
 	w.mails++;
-	json_decref(marks);
 }
 
 static void look(unsigned i)
 {
+	CTL_ARENA_SCOPE;
 	struct voter *v = &w.voter[i];
-	json_t *cluster = v->cut_off ? NULL : leaders_answer(), *due, *name;
-	struct cluster_status *status = v->cut_off ? NULL : leaders_status();
-	size_t k;
+	const struct notify_settings *cluster = v->cut_off ? NULL : leaders_answer();
+	const struct cluster_status *status = v->cut_off ? NULL : leaders_status();
+	struct notify_state state = state_of(i);
+	struct channel_list due;
 
-	notify_take_settings(v->state, cluster);
-	due = notify_decide(v->state, &(struct look){w.now, w.now + 1000, i + 1, "st", cluster, status,
-	                                             w.programs, "report\n", w.test});
-	json_array_foreach(due, k, name) {
-		json_t *way = json_object_get(json_object_get(v->state, "ways"), json_string_value(name));
-		const bool is_mail = strcmp(json_string_value(name), WAY_MAIL) == 0;
+	notify_take_settings(&state, cluster);
+	due = notify_decide(&state, &(struct look){w.now, w.now + 1000, i + 1, "st", cluster, status,
+	                                           w.programs, "report\n", w.test});
+	FOR_EACH_IN(channel, &due) {
+		const bool is_mail = channel_is_mail(channel);
 
 		if (is_mail && !v->mail_fails)
-			note_mail(i, way);
+			note_mail(i, &state, channel);
 		if (is_mail)
 			v->reports_failure = v->mail_fails;
 		w.program_runs += !is_mail;
-		way_done(way, w.now, notify_minute(v->state), is_mail && v->mail_fails ? "no" : NULL);
+		channel_done(channel, w.now, notify_minute(&state), is_mail && v->mail_fails ? "no" : NULL);
 	}
-	json_decref(due);
-	json_decref(cluster);
+	mem_free(v->state);
+	v->state = mem_printf("%s", TO_JSON_TEXT(notify_state, ctl_arena(), &state, 0));
 }
 
 /* The last in turn looks first, which is the worst order. */
@@ -136,8 +145,8 @@ Test(notify, three_voters_mail_a_begin_and_an_end_once)
 {
 	HAVE(CORE_DOWN, .server = 21, .kind = SERVER_CORE);
 	pass(20);
-	cr_assert(strstr(ctl_text(w.last, "text"), "to do: start it, or repair its network"));
-	cr_assert_str_eq(ctl_text(w.last, "subject"), "[demo] error: core server 21 is down");
+	cr_assert(strstr(w.last.text, "to do: start it, or repair its network"));
+	cr_assert_str_eq(w.last.subject, "[demo] error: core server 21 is down");
 	w.problems = 0;
 	pass(600);
 	cr_assert_str_eq(w.sent, "5:1 began core-down;25:1 ended core-down;");
@@ -157,19 +166,19 @@ Test(notify, delays_are_those_of_the_alerts)
 
 Test(notify, a_reboot_and_a_drill_are_no_problem_and_a_scheduled_drill_is_reported_by_each)
 {
-	w.drill = json_pack("{s:{s:i, s:b, s:s}}", "last", "id", 1, "scheduled", true, "result", "passed");
+	w.drill = (struct drill_report){.id = 1, .outline.scheduled = true, .result = DRILL_RESULT_PASSED};
 	HAVE(MACHINE_DOWN, .host = "st2");
 	pass(4);
 	w.by_drill = true;
 	pass(30);
 	w.problems = 0;
-	notify_put(json_object_get(w.drill, "last"), "id", 2);
+	w.drill.id = 2;
 	pass(30);
-	json_object_update_new(json_object_get(w.drill, "last"),
-	                       json_pack("{s:i, s:b}", "id", 3, "scheduled", false));
+	w.drill.id = 3;
+	w.drill.outline.scheduled = false;
 	pass(30);
 	cr_assert_str_eq(w.sent, "34:3 drill ;34:2 drill ;34:1 drill ;");
-	cr_assert(strstr(ctl_text(w.last, "text"), "drill: the scheduled drill has passed\nreport\n"));
+	cr_assert(strstr(w.last.text, "drill: the scheduled drill has passed\nreport\n"));
 }
 
 Test(notify, the_next_voter_stands_in_for_one_that_is_stopped_or_fails)
@@ -185,7 +194,7 @@ Test(notify, the_next_voter_stands_in_for_one_that_is_stopped_or_fails)
 
 Test(notify, what_has_failed_is_sent_later_and_not_again_by_other_ways)
 {
-	json_object_set_new(w.programs, "hook", json_string(""));
+	LIST_NEW(ctl_arena(), &w.programs, "hook", "");
 	for (unsigned i = 0; i < VOTERS; i++)
 		w.voter[i].mail_fails = true;
 	HAVE(CORE_DOWN, .server = 21);
@@ -206,7 +215,7 @@ Test(notify, a_voter_that_is_cut_off_remembers_the_addresses_and_ends_nothing)
 	pass(10);
 	w.voter[2].cut_off = true;
 	pass(60);
-	cr_assert_eq(json_array_size(json_object_get(w.voter[2].state, "mail")), 1, "it has taken a program");
+	cr_assert_eq(state_of(2).mail.n, 1, "it has taken a program");
 	w.voter[2].cut_off = false;
 	pass(60);
 	cr_assert_str_eq(w.sent, "5:1 began core-down;11:3 began no-leader;75:3 ended no-leader;");
@@ -214,16 +223,16 @@ Test(notify, a_voter_that_is_cut_off_remembers_the_addresses_and_ends_nothing)
 
 Test(notify, without_a_leader_the_vote_that_was_heard_last_counts)
 {
-	json_t *state = w.voter[0].state, *cluster = leaders_answer();
+	struct notify_state state = {0};
+	struct notify_settings *cluster = leaders_answer();
 
-	cr_assert(notify_take_vote(state, NULL, 1, true));
-	cr_assert_not(notify_take_vote(state, NULL, 1, false));
-	cr_assert(notify_take_vote(state, cluster, 1, false));
-	cr_assert(notify_take_vote(state, NULL, 1, false));
-	json_array_remove(json_object_get(cluster, "voters"), 0);
-	cr_assert_not(notify_take_vote(state, cluster, 1, true));
-	cr_assert_not(notify_take_vote(state, NULL, 1, true));
-	json_decref(cluster);
+	cr_assert(notify_take_vote(&state, NULL, 1, true));
+	cr_assert_not(notify_take_vote(&state, NULL, 1, false));
+	cr_assert(notify_take_vote(&state, cluster, 1, false));
+	cr_assert(notify_take_vote(&state, NULL, 1, false));
+	list_remove(&cluster->voters, 0);
+	cr_assert_not(notify_take_vote(&state, cluster, 1, true));
+	cr_assert_not(notify_take_vote(&state, NULL, 1, true));
 }
 
 Test(notify, a_second_failure_behind_the_first_is_told_once)
@@ -237,7 +246,7 @@ Test(notify, a_second_failure_behind_the_first_is_told_once)
 		pass(30);
 	}
 	cr_assert_str_eq(w.sent, "15:1 began schedule-failed;75:1 began schedule-failed;");
-	cr_assert(strstr(ctl_text(w.last, "subject"), "/a and b and 1 more has failed"));
+	cr_assert(strstr(w.last.subject, "/a and b and 1 more has failed"));
 	pass(120);
 	w.problem[0].more = 1;
 	pass(30);
@@ -255,7 +264,7 @@ Test(notify, a_problem_that_another_one_hides_has_not_ended)
 	w.problem[0].more = 0;
 	pass(60);
 	cr_assert(strstr(w.sent, ";125:1 ended scrub-overdue;"), "%s", w.sent);
-	cr_assert(w.mails == 3 && strstr(ctl_text(w.last, "subject"), "server 21"));
+	cr_assert(w.mails == 3 && strstr(w.last.subject, "server 21"));
 }
 
 Test(notify, an_end_waits_for_what_follows_from_it)
@@ -330,7 +339,7 @@ Test(notify, fifty_problems_at_once_are_one_mail)
 		w.problems++;
 	pass(60);
 	cr_assert_eq(w.mails, 1);
-	cr_assert_eq(count(ctl_text(w.last, "text"), "to do: "), 50);
+	cr_assert_eq(count(w.last.text, "to do: "), 50);
 }
 
 Test(notify, fifty_problems_in_an_hour_are_few_mails_and_none_is_left_out)
@@ -347,14 +356,14 @@ Test(notify, fifty_problems_in_an_hour_are_few_mails_and_none_is_left_out)
 Test(notify, a_name_stays_text)
 {
 	static char name[4000] = "/a\r\nBcc: x@y\n\n.\n\033[2J\xff=?UTF-8?Q?x?=";
-	json_t *to = json_pack("[s]", "root");
-	char *mail, *body;
+	const struct text_list to = {.at = (const char *[]){"root", NULL}, .n = 1};
+	const char *mail, *body;
 
 	while (strlen(name) < 3000)
 		memcpy(name + strlen(name), "\xe5\xba\x83", 4);
 	HAVE(PAGES_LOST, .name = name);
 	pass(2);
-	mail = message_mail(w.last, to);
+	mail = message_mail(&w.last, &to);
 	body = strstr(mail, "\n\n");
 	for (const char *line = mail; *line; line += strcspn(line, "\n") + 1) {
 		cr_assert_leq(strcspn(line, "\n"), line < body ? 76 : 998);
@@ -364,7 +373,5 @@ Test(notify, a_name_stays_text)
 		cr_assert(*p == '\n' || (p < body ? *p >= ' ' && *p <= '~' : (uint8_t)*p >= ' '));
 	cr_assert(strstr(body, "critical: /a\\r\\nBcc: x@y\\n\\n.\\n\\x1b[2J\\xff=?UTF-8?Q?x?="));
 	cr_assert(strstr(mail, "=?UTF-8?Q?x?=") > body);
-	cr_assert(json_is_string(json_object_get(w.last, "subject")));
-	mem_free(mail);
-	json_decref(to);
+	cr_assert(w.last.has.subject);
 }

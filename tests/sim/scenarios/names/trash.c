@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/trash.h"
 #include "tests/sim/clients/deleters.h"
@@ -363,17 +364,15 @@ void scenario_t5_cut(struct cluster *c)
 
 static uint64_t listed(struct cluster *c, project_t member_of, size_t *n)
 {
-	json_t *args = json_pack("{s:i}", "asker", member_of), *row;
-	enum status status = STATUS_OK;
-	json_t *list = trash_run_list(stage_need_leader(c)->hint, args, &status);
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.ctx = stage_need_leader(c)->hint, .arena = &arena, .asker = member_of};
+	struct trash_page page = {0};
 	uint64_t sum = 0;
-	size_t i;
 
-	*n = json_array_size(json_object_get(list, "entries"));
-	json_array_foreach(json_object_get(list, "entries"), i, row)
-		sum += (uint64_t)json_integer_value(json_object_get(row, "id"));
-	json_decref(args);
-	json_decref(list);
+	trash_run_list(&call, &(struct trash_query){.path = ""}, &page);
+	*n = page.entries.n;
+	FOR_EACH_IN(entry, &page.entries)
+		sum += entry->id;
 	return sum;
 }
 

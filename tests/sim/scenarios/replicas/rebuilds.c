@@ -1,4 +1,5 @@
 /* Traps of automatic rebuilds that need an operator, or another cluster than that of year.c. */
+#include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/sim/operators/restorer.h"
@@ -20,14 +21,19 @@ static void ordered(struct unattended *u, enum status s, const char *what)
 	unattended_pass(u, NSEC_SEC);
 }
 
-static void drill_step(struct unattended *u, const char *step)
+static void drill_step(struct unattended *u, enum drill_step step)
 {
-	json_t *args = json_pack("{s:s, s:i}", "step", step, "id", 1);
-	enum status s = STATUS_OK;
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.ctx = unattended_leader(u)->hint, .arena = &arena};
+	struct drill_order order;
+	struct drill_state state;
 
-	json_decref(drill_run(unattended_leader(u)->hint, args, &s));
-	json_decref(args);
-	ordered(u, s, "a step of a drill");
+	FROM_JSON(drill_order, &arena, NULL, &order);
+	order.step = step;
+	order.id = 1;
+	order.drill.outline.decoded_from = arena_take_json(&arena, json_object()); /* it has no keys */
+	drill_run(&call, &order, &state);
+	ordered(u, call.status, "a step of a drill");
 }
 
 void scenario_rebuild_pause(struct cluster *c)
@@ -47,10 +53,10 @@ void scenario_rebuild_pause(struct cluster *c)
 	must(c, c->w.now >= ends, "the pause lasts for its time");
 	unattended_takes_back(&u, id);
 
-	drill_step(&u, "begin");
+	drill_step(&u, DRILL_STEP_BEGIN);
 	stage_crash(c, id, true);
 	unattended_refuses(&u, PROBLEM_REBUILD_HELD, "a drill is running");
-	drill_step(&u, "end");
+	drill_step(&u, DRILL_STEP_END);
 	unattended_rebuilds(&u, id);
 	stage_end(c);
 }
