@@ -23,29 +23,3 @@ void ctl_arena_pop(struct arena **outer)
 	mem_free(current);
 	current = *outer;
 }
-
-const char *ctl_text(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
-uint64_t ctl_number(const json_t *object, const char *key)
-{
-	return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
-bool ctl_is(const json_t *o, const char *key, const char *text)
-{
-	return strcmp(ctl_text(o, key), text) == 0;
-}
-
-const json_t *ctl_entry(const json_t *list, server_id_t id)
-{
-	const json_t *entry;
-	size_t i;
-
-	json_array_foreach(list, i, entry) if (ctl_number(entry, "id") == id) return entry;
-	return NULL;
-}

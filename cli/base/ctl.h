@@ -1,4 +1,4 @@
-/* What every part of `distcloud` knows: how to fail, one run of a command, and the fields of an answer. */
+/* What every part of `distcloud` knows: how to fail, one run of a command, and its memory. */
 #pragma once
 
 #include "cli/base/fail.h"
@@ -32,8 +32,3 @@ struct arena *ctl_arena(void);
 	__attribute__((cleanup(ctl_arena_pop), unused)) struct arena *outer_arena = ctl_arena_push()
 struct arena *ctl_arena_push(void); /* returns the outer one */
 void ctl_arena_pop(struct arena **outer);
-
-const char *ctl_text(const json_t *object, const char *key); /* "" if absent */
-uint64_t ctl_number(const json_t *object, const char *key);  /* 0 if absent */
-bool ctl_is(const json_t *object, const char *key, const char *text);
-const json_t *ctl_entry(const json_t *list, server_id_t id); /* in a list of an answer; NULL: none */

@@ -7,16 +7,6 @@
 #include "cli/rpc/call.h"
 #include "common/admin/verbs/membership.h"
 
-/* --- show.c --- */
-struct shown {
-	const char *verb;
-	const char *what; /* stands before the leader's refusal */
-	const char *key;  /* the part of the answer that is printed; NULL: all */
-	void (*print)(const json_t *part); /* unless JSON is wanted */
-};
-
-enum ctl_exit ctl_show(struct ctl *c, const struct shown *s, json_t *args);
-
 /* --- bad_pages.c --- */
 /* Adds `bad_pages`, which core servers found and nobody has repaired yet, at most 64 of each.
  * Also adds the problem of a lost page if the leader lacks it: it

@@ -3,6 +3,7 @@
 
 #include "cli/rpc/call.h"
 #include "common/base/clock.h"
+#include "common/base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,7 +57,7 @@ static bool words(const char *text, const char *nothing, struct text_list *out)
 
 	while (rest)
 		LIST_APPEND(ctl_arena(), out, strsep(&rest, ","));
-	return !texts_have(out, "") && arena_take_json(ctl_arena(), json_string(text)); /* it is UTF-8 */
+	return !texts_have(out, "") && text_is_utf8(text);
 }
 
 static bool add_settings(const struct ctl *c, struct project_order *o)

@@ -32,33 +32,21 @@ const char *ctl_size_text(uint64_t bytes)
 	return out;
 }
 
-enum ctl_exit ctl_print_json(const json_t *value)
+enum ctl_exit ctl_print_json(const struct schema *s, const void *value)
 {
-	char *text = json_dumps(value, JSON_INDENT(2) | JSON_SORT_KEYS);
+	LOCAL_ARENA(a);
 
-	if (!text)
-		return fail_with(CTL_FAILED, "the answer is no JSON");
-	puts(text);
-	free(text);
+	puts(schema_dump(&a, schema_encode(s, value, false), JSON_INDENT(2) | JSON_SORT_KEYS));
 	return CTL_OK;
 }
 
-static const char *place_text(const char *host, const char *site)
+const char *ctl_server_place(const struct status_server *server)
 {
+	const char *host = server_host(server), *site = server->site;
 	static char places[2][1024];
 	static unsigned next;
 	char *out = places[next++ % ARRAY_LEN(places)];
 
 	snprintf(out, sizeof(places[0]), "%s%s%s%s", *host ? " on " : "", host, *site ? " in " : "", site);
 	return out;
-}
-
-const char *ctl_place(const json_t *server)
-{
-	return place_text(ctl_text(server, "host"), ctl_text(server, "site"));
-}
-
-const char *ctl_server_place(const struct status_server *server)
-{
-	return place_text(server_host(server), server->site);
 }

@@ -1,5 +1,5 @@
 /* Questions to servers themselves, not to the leader. */
-#include "cli/rpc/call.h"
+#include "cli/rpc/private.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"

@@ -1,7 +1,5 @@
 /* Requests become JSON here, and replies become structs. */
-#include "cli/rpc/call.h"
-
-#include <stdio.h>
+#include "cli/rpc/private.h"
 
 static json_t *encode(const struct admin_verb *verb, const void *in)
 {
@@ -15,9 +13,9 @@ static int decode(const struct admin_verb *verb, int rc, json_t *json, void *out
 
 	arena_take_json(ctl_arena(), json);
 	if (rc == 0 && !schema_decode(reply, ctl_arena(), json, out)) {
-		fprintf(stderr,
-		        "distcloud: a server's answer to \"%s\" cannot be read: %s; use the distcloud of that server's release\n",
-		        verb->name, schema_error(reply, out));
+		fail("a server's answer to \"%s\" cannot be read: %s; use the distcloud of that "
+		     "server's release",
+		     verb->name, schema_error(reply, out));
 		rc = -EBADMSG;
 	}
 	if (rc != 0)
@@ -96,9 +94,4 @@ int rpc_call_at(struct ask *a, server_id_t via, const char *addr, server_id_t ds
 	const int rc = ask(a, via, addr, dst, verb->name, encode(verb, in), timeout, &json);
 
 	return decode(verb, rc, json, out, refusal);
-}
-
-bool refusal_lacks_verb(const struct admin_refusal *refusal)
-{
-	return ctl_lacks_verb(refusal->decoded_from);
 }

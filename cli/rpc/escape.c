@@ -3,7 +3,6 @@
 
 #include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/server/admin.h"
 
 static void escape_string(json_t *string)
 {
@@ -32,12 +31,4 @@ void ctl_escape_answer(const struct ctl *c, json_t *answer)
 			json_array_append(left, inner);
 	}
 	json_decref(left);
-}
-
-json_t *ctl_path_args(const char *path)
-{
-	json_t *args = json_object();
-
-	admin_put_path(args, path);
-	return args;
 }

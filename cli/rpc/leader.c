@@ -1,4 +1,4 @@
-#include "cli/rpc/call.h"
+#include "cli/rpc/private.h"
 
 #include "common/base/clock.h"
 
@@ -116,7 +116,9 @@ static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
 /* A leader of an older release lists the verbs that it has, which helps nobody. */
 static void explain_unknown_verb(json_t *reply)
 {
-	if (ctl_lacks_verb(reply))
+	struct admin_refusal refusal;
+
+	if (FROM_JSON(admin_refusal, ctl_arena(), reply, &refusal) && refusal_lacks_verb(&refusal))
 		json_object_set_new(reply, "error",
 		                    json_string("the leading hint server runs an older release, which lacks "
 		                                "this command; distcloud upgrade says what to do next"));
@@ -169,6 +171,7 @@ json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
 	const nsec_t connected_by = clock_boottime() + MIN(c->timeout, CONNECTED_WITHIN);
 	const unsigned n = c->config->hints;
 	json_t *best = NULL, *refusal = NULL;
+	struct admin_refusal why;
 	unsigned first;
 
 	for (unsigned k = 0; k < n; k++)
@@ -190,8 +193,9 @@ json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
 			*keep = reply;
 	}
 	explain_unknown_verb(refusal);
+	FROM_JSON(admin_refusal, ctl_arena(), refusal, &why);
 	if (!best && refusal)
-		fail("%s", ctl_text(refusal, "error"));
+		fail("%s", why.error);
 	else if (!best)
 		fail("no hint server of %s answers; distcloud status says more", c->config_path);
 	json_decref(refusal);

@@ -88,11 +88,11 @@ void ctl_complete_problems(struct ctl *c, struct cluster_status *status)
 }
 
 /* The refusals of 0.1.0 and 0.2.0 have no code. */
-bool ctl_lacks_verb(const json_t *refusal)
+bool refusal_lacks_verb(const struct admin_refusal *refusal)
 {
 	static const char head[] = "this server knows the verbs";
 
-	if (json_object_get(refusal, "code"))
-		return strcmp(ctl_text(refusal, "code"), ADMIN_UNKNOWN_VERB) == 0;
-	return strncmp(ctl_text(refusal, "error"), head, sizeof(head) - 1) == 0;
+	if (refusal->has.code)
+		return strcmp(refusal->code, ADMIN_UNKNOWN_VERB) == 0;
+	return strncmp(refusal->error, head, sizeof(head) - 1) == 0;
 }

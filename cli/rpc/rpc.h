@@ -1,5 +1,4 @@
-/* Questions to the leader and to other servers: a verb and JSON out, JSON back. The leader's verbs are in
- * hint-server/admin/admin.c. All of these wait for the answer. */
+/* The connection to a cluster, and its status. call.h has the calls of other verbs. */
 #pragma once
 
 #include "cli/base/command.h"
@@ -8,20 +7,6 @@
 #include "common/tls/keyring.h"
 
 /* --- leader.c, ask_all.c --- */
-/* Asks the catalog's leader through the first hint server that answers, until c->timeout is over;
- * says why it has none on standard error. -EREMOTEIO: the leader refused, *reply says why. */
-MUST_CHECK int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply);
-/* The answer of a hint server that hears a leader, or else of any; NULL, with a message, if there is none. */
-json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args);
-/* The answer of one server, by its entry in the status; NULL: none. */
-json_t *ctl_ask_server(struct ctl *c, const struct status_server *server, const char *verb, json_t *args);
-/* Asks through a hint server, since an access server may be behind NAT. NULL: no answer. */
-json_t *ctl_ask_relayed(struct ctl *c, server_id_t id, const char *verb, json_t *args);
-/* Calls each(server, its answer or NULL) for every server of this kind in the list; kind 0: any. */
-void ctl_ask_all(struct ctl *c, const struct server_list *servers, enum server_kind kind, const char *verb,
-                 json_t *args,
-                 void (*each)(struct ctl *c, const struct status_server *server, json_t *answer, void *ctx),
-                 void *ctx);
 /* The leader's status, in ctl_arena(); NULL, with a message, if there is none. */
 struct cluster_status *ctl_get_status(struct ctl *c);
 
@@ -31,15 +16,13 @@ struct cluster_status *ctl_get_status(struct ctl *c);
 void ctl_add_releases(struct ctl *c, struct cluster_status *status);
 /* If the leader is of an earlier release, adds the lists of problems that it lacks, and corrects its health. */
 void ctl_complete_problems(struct ctl *c, struct cluster_status *status);
-bool ctl_lacks_verb(const json_t *refusal);          /* the server does not know the verb; NULL: false */
 /* "0.2.0 (1a2b3c4)", until the next call. */
 const char *ctl_release_text(const char *version, const char *commit);
 
 /* --- escape.c --- */
-/* Escapes all strings of a server's answer (common/base/text.h), unless JSON is to be printed. The functions
- * above that ask servers do that. */
+/* Escapes all strings of a server's answer (common/base/text.h), unless JSON is to be printed. The calls
+ * of call.h do that. */
 void ctl_escape_answer(const struct ctl *c, json_t *answer);
-json_t *ctl_path_args(const char *path); /* new arguments for a verb that takes a path */
 
 /* --- connect.c --- */
 /* The command's own certificate. It lies in admin-CLUSTER beside the configuration file. */

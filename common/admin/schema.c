@@ -1,7 +1,8 @@
 /* The codec of all structs that SCHEMA() declares. Recursion follows the declarations, never the input. */
 #include "common/admin/schema.h"
 
-#include "common/server/admin.h"
+#include "common/base/mem.h"
+#include "common/base/text.h"
 
 #include <stdlib.h>
 
@@ -10,6 +11,42 @@
 #define PATH_BYTES_KEY "path_bytes"
 
 static const char hex_digits[] = "0123456789abcdef";
+
+/* Text of a configuration that was saved in a Windows code page is shown as if that were Latin-1, which it
+ * nearly is: JSON is UTF-8. */
+json_t *admin_text(const char *text)
+{
+	json_t *s = json_string(text);
+	char *utf8, *out;
+
+	if (s)
+		return s;
+	utf8 = out = mem_new(2 * strlen(text) + 1);
+	for (; *text; text++) {
+		uint8_t c = (uint8_t)*text;
+
+		if (c >= 0x80)
+			*out++ = (char)(0xc0 | c >> 6);
+		*out++ = (char)(c >= 0x80 ? 0x80 | (c & 0x3f) : c);
+	}
+	s = json_string(utf8);
+	mem_free(utf8);
+	return s;
+}
+
+json_t *admin_path(const char *path)
+{
+	const size_t size = TEXT_ESCAPED_BYTES(strlen(path));
+	json_t *s = json_string(path);
+	char *escaped;
+
+	if (s)
+		return s;
+	escaped = mem_new(size);
+	s = json_string(text_escape(escaped, size, path));
+	mem_free(escaped);
+	return s;
+}
 
 const char *enum_name(const struct enum_names *names, unsigned value)
 {

@@ -118,6 +118,9 @@ struct schema {
 	SCHEMA_NAMES(type, unknown, NAMES)
 /* clang-format on */
 
+json_t *admin_text(const char *text); /* a new string, as a TEXT is written */
+json_t *admin_path(const char *path); /* the same of a PATH */
+
 const char *enum_name(const struct enum_names *names, unsigned value); /* "" if it has none */
 unsigned enum_named(const struct enum_names *names, const char *name);
 

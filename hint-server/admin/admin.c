@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-#define PATH_SHOWN_BYTES 4096
-
 /* An operator's order. It is answered when the changes that it proposed are applied. */
 struct order {
 	struct order *next, *prev;
@@ -67,22 +65,6 @@ bool admin_leader_lookup(struct admin_call *call, const char *path, struct catal
 	return admin_lookup(call, path, out);
 }
 
-json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status)
-{
-	char bytes[PATH_SHOWN_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes));
-	uint64_t ino;
-
-	if (!path)
-		return admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
-	    !project_sees(admin_asker(args), ino) || !catalog_inode(h->catalog, ino, out))
-		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	return NULL;
-}
-
 static bool run_rival(struct admin_call *call, const struct rival_request *in, struct no_fields *out UNUSED)
 {
 	struct hint *h = call->ctx;
@@ -118,14 +100,6 @@ static bool drain_refused(struct admin_call *call, enum status s, const char *na
 	if (s == STATUS_NO_SPACE)
 		return admin_reject(call, s, too_little_left);
 	return admin_reject(call, s, "this hint server does not lead");
-}
-
-json_t *admin_refuse_with(enum status *status, enum status s, char *text)
-{
-	json_t *o = admin_refuse(status, s, text);
-
-	mem_free(text);
-	return o;
 }
 
 static bool run_drain(struct admin_call *call, const struct drain_request *in, struct drain_reply *out)
@@ -284,16 +258,13 @@ static const char *explain_refusal(const struct order *o)
 /* What was possible when the change was proposed may not be any more. */
 void order_applied(struct hint *h, struct order *o, enum status status)
 {
-	json_t *why;
-
 	if (status != STATUS_OK && (status != STATUS_EXISTS || o->explain))
 		o->refused = status;
 	if (--o->entries > 0)
 		return;
 	if (o->refused != STATUS_OK) {
-		why = admin_refuse(&status, o->refused, explain_refusal(o));
 		free(o->text);
-		o->text = admin_answer_with(why, o->refused, &o->reply);
+		o->text = admin_refuse(o->refused, explain_refusal(o), &o->reply);
 	}
 	order_answer(h, o);
 }

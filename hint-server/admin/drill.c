@@ -172,6 +172,6 @@ bool drill_run_reports(struct admin_call *call, const struct no_fields *in UNUSE
 		FROM_JSON_TEXT(drill_report, a, text.p, text.len, LIST_NEW(a, &out->reports, .id = 0));
 	state = drill_stored_state(h, a);
 	if (drill_bury(h, a, &state, &filed) && filed)
-		*LIST_NEW(a, &out->reports, .id = 0) = state.last;
+		LIST_APPEND(a, &out->reports, arena_dup(a, &state.last, sizeof(state.last)));
 	return true;
 }

@@ -87,13 +87,16 @@ static void add_group(struct admin_call *call, struct groups_reply *out, const s
 	for (; catalog_log_next(h->catalog, g->ino, log.ino, &log); o->logs++) {
 		const enum log_state state = takeovers_find(h, &log).state;
 		const struct sess *writer = state == LOG_IN_USE ? local_writer(h, &log) : NULL;
+		struct logged_file *file = NULL;
 
 		if (writer && writer->stats.behind_group == g->ino)
 			o->behind_ms = MAX(o->behind_ms, writer->stats.behind_ms);
 		if (state >= LOG_HOME_SILENT && o->waiting++ < FILES_NAMED_MAX)
-			*LIST_NEW(a, &o->files, 0) = describe_log(h, a, &log, entries);
+			file = LIST_NEW(a, &o->files, 0);
 		else if (o->files.n + others.n < FILES_NAMED_MAX)
-			*LIST_NEW(a, &others, 0) = describe_log(h, a, &log, entries);
+			file = LIST_NEW(a, &others, 0);
+		if (file)
+			*file = describe_log(h, a, &log, entries);
 	}
 	FOR_EACH_IN(file, &others)
 		LIST_APPEND(a, &o->files, file);

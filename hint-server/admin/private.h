@@ -25,9 +25,6 @@ bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inod
 /* The same for verbs that only the leader answers. `path` is NULL if the request has none. */
 bool admin_leader_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
 bool reject_not_leader(struct admin_call *call);
-/* The inode of the verb's "path". Returns NULL, or the refusal. */
-json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status);
-json_t *admin_refuse_with(enum status *status, enum status s, char *text); /* takes over `text` */
 
 /* --- add_site.c, sites.c --- */
 site_add_handler sites_run_add;

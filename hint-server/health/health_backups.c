@@ -52,7 +52,7 @@ static void count(void *ctx, struct span value)
 	if (t->n[job.state] == 1)
 		t->first[job.state] = job;
 	if (out->list.n < JOBS_NAMED_MAX)
-		*LIST_NEW(t->status->arena, &out->list, 0) = job;
+		LIST_APPEND(t->status->arena, &out->list, arena_dup(t->status->arena, &job, sizeof(job)));
 }
 
 static void judge(const struct tally *t, enum backup_job_state state, enum problem_code code)

@@ -12,7 +12,6 @@ void status_adopt(struct cluster_status *status, struct arena *a)
 {
 	status->arena = a;
 	status->healthy = strcmp(status->health, HEALTH_WELL) == 0;
-	status->other = (json_t *)status->decoded_from;
 }
 
 struct cluster_status *status_from_json(struct arena *a, json_t *o)
@@ -122,25 +121,4 @@ const char *problem_code_text(const struct status_problem *p)
 bool problem_is_stall(const struct status_problem *p)
 {
 	return strncmp(problem_code_text(p), "stall-", strlen("stall-")) == 0;
-}
-
-/* --- for parts that are still JSON --- */
-
-json_t *status_section(const struct cluster_status *status, const char *key)
-{
-	return status ? json_object_get(status->other, key) : NULL;
-}
-
-void status_take(struct cluster_status *status, const char *key, json_t *value)
-{
-	(void)json_object_set_new(status->other, key, value);
-}
-
-json_t *servers_to_json(const struct server_list *servers)
-{
-	json_t *array = json_array();
-
-	FOR_EACH_IN(s, servers)
-		(void)json_array_append_new(array, TO_JSON(status_server, s));
-	return array;
 }

@@ -233,7 +233,6 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(OBJECT(drill_state), drill, OPTIONAL, DOC("if there was one, or a schedule")) \
 	X(OBJECT(project_details), project, OPTIONAL, DOC("on a member, which gets few of the other keys")) \
 	X(LIST(status_bad_page), bad_pages, OPTIONAL) \
-	X(LOCAL(json_t *), other) /* the sections without a row */ \
 	X(LOCAL(struct arena *), arena) /* has the status, and gets what is added to it */ \
 	X(LOCAL(bool), healthy) \
 	X(LOCAL(char *), health_buffer) /* of `health`, which grows with each problem */ \
@@ -268,12 +267,6 @@ const char *server_kind_text(const struct status_server *s);
 const char *server_state_text(const struct status_server *s);
 const char *problem_code_text(const struct status_problem *p);
 bool problem_is_stall(const struct status_problem *p); /* of a repair or move; a later release may have more */
-
-/* --- for parts that are still JSON --- */
-
-json_t *status_section(const struct cluster_status *status, const char *key);
-void status_take(struct cluster_status *status, const char *key, json_t *value);
-json_t *servers_to_json(const struct server_list *servers);
 
 /* --- the meanings of "up", from the narrowest; none holds for an unknown state --- */
 

@@ -4,19 +4,19 @@
 
 #include "common/server/admin.h"
 
-static json_t *run_double(void *ctx, const json_t *args, enum status *status)
-{
-	json_int_t n = json_integer_value(json_object_get(args, "n"));
-	json_t *o;
+#define COUNT_FIELDS(X) X(NUMBER, n)
+SCHEMA(count, COUNT_FIELDS);
+ADMIN_VERB(twice, "double", count, count);
+ADMIN_VERB(other, "other", count, count, .level = 26);
 
-	if (!args)
-		return admin_refuse(status, STATUS_INVALID, "say n");
-	o = json_object();
-	admin_put(o, "n", (uint64_t)(n * *(int *)ctx));
-	return o;
+static bool run_double(struct admin_call *call, const struct count *in, struct count *out)
+{
+	out->n = in->n * *(unsigned *)call->ctx;
+	return in->n > 0 || admin_reject(call, STATUS_INVALID, "say n");
 }
 
-static const struct admin_handler verbs[] = {UNTYPED_HANDLER("double", run_double, 0), UNTYPED_HANDLER("other", run_double, 26)};
+static const struct admin_handler verbs[] = {ADMIN_HANDLER(twice, run_double),
+                                             ADMIN_HANDLER(other, run_double)};
 static unsigned level = 25;
 
 static char *answer(const char *verb, const char *json, enum status *status)
@@ -49,8 +49,8 @@ Test(admin, shows_names_of_a_windows_code_page)
 {
 	json_t *o = json_object();
 
-	admin_put_text(o, "site", "K\xf6ln");
-	admin_put_text(o, "other", "K\xc3\xb6ln");
+	json_object_set_new(o, "site", admin_text("K\xf6ln"));
+	json_object_set_new(o, "other", admin_text("K\xc3\xb6ln"));
 	cr_expect_str_eq(json_string_value(json_object_get(o, "site")), "K\xc3\xb6ln");
 	cr_expect_str_eq(json_string_value(json_object_get(o, "other")), "K\xc3\xb6ln");
 	json_decref(o);
@@ -81,7 +81,9 @@ Test(admin, a_verb_of_a_later_level_says_what_to_do)
 
 Test(admin, lives_with_arguments_that_are_none)
 {
-	expect("double", "", STATUS_INVALID, "{\"error\":\"say n\",\"code\":\"INVALID\"}");
-	expect("double", "{\"n\":", STATUS_INVALID, "{\"error\":\"say n\",\"code\":\"INVALID\"}");
-	expect("double", "{\"n\":\"x\"}", STATUS_OK, "{\"n\":0}");
+#define UNREADABLE(why) "{\"error\":\"the request cannot be read: \\\"n\\\" is " why "\",\"code\":\"INVALID\"}"
+	expect("double", "", STATUS_INVALID, UNREADABLE("missing"));
+	expect("double", "{\"n\":", STATUS_INVALID, UNREADABLE("missing"));
+	expect("double", "{\"n\":\"x\"}", STATUS_INVALID, UNREADABLE("not a whole number"));
+	expect("double", "{\"n\":0}", STATUS_INVALID, "{\"error\":\"say n\",\"code\":\"INVALID\"}");
 }

@@ -105,8 +105,8 @@ Test(schema, what_another_release_wrote_passes_through)
 	cr_expect(!s.has.skew && !s.has.is_new && !*s.owner && s.boot.medium == MEDIUM_UNKNOWN);
 	cr_expect_str_eq(FIELD_TEXT_OF(drive, &s.boot, medium), "tape");
 	s.used = 5;
-	expect_json(
-		"{'later':[1],'name':'a','skew':'far','space':{'x':1,'used':5},'boot':{'id':1,'medium':'tape','y':2}}");
+	expect_json("{'later':[1],'name':'a','skew':'far','space':{'x':1,'used':5},"
+	            "'boot':{'id':1,'medium':'tape','y':2}}");
 	s.used = 0;
 	FIELD_CLEAR(&s, boot);
 	expect_json("{'later':[1],'name':'a','skew':'far','space':{'x':1}}");

@@ -8,6 +8,7 @@
 #include "cli/options.h"
 #include "cli/output/table.h"
 #include "cli/table.h"
+#include "common/admin/status/status.h"
 #include "common/base/mem.h"
 
 static struct ctl c;
@@ -128,20 +129,20 @@ Test(commands, a_mistake_is_named, .init = cr_redirect_stderr)
 
 Test(table, counts_characters_and_cuts_no_cell, .init = cr_redirect_stdout)
 {
-	static const struct column columns[] = {
-		{"ID", 3, 2, cell_number, "id"},
-		{"SITE", -6, 1, ctl_text, "site"},
-		{"FREE", 8, 2, cell_size, "free"},
-		{"HOST", 0, 0, ctl_text, "host"},
+	static const struct table_column columns[] = {
+		{"ID", 3, 2, CELL(status_server, id)},
+		{"SITE", -6, 1, CELL(status_server, site)},
+		{"FREE", 8, 2, CELL_SIZE(status_server, free)},
+		{"HOST", 0, 0, CELL(status_server, host)},
 		{0},
 	};
-	json_t *rows = json_pack("[{si ss si ss} {si ss}]", "id", 7, "site", "köln", "free", 1536, "host",
-	                         "a", "id", 1234, "site", "kanazawa");
+	struct status_server_list rows = {0};
 
-	table_print(columns, rows);
+	LIST_NEW(ctl_arena(), &rows, .id = 7, .site = "köln", .free = 1536, .host = "a");
+	LIST_NEW(ctl_arena(), &rows, .id = 1234, .site = "kanazawa");
+	table_print_list(columns, &rows);
 	fflush(stdout);
 	cr_assert_stdout_eq_str(" ID  SITE       FREE  HOST\n"
 	                        "  7  köln    1.5 KiB  a\n"
 	                        "1234  kanazawa      0 B  \n");
-	json_decref(rows);
 }
