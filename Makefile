@@ -65,6 +65,12 @@ tsan: deps
 format:
 	@tests/tidy/format.py . --write
 
+# Writes distcloud-json(7) anew from the field lists.
+.PHONY: json-manual
+json-manual: deps
+	$(call build_with_tests,json_manual)
+	@$(BUILD)/bin/json_manual >cli/distcloud-json.7
+
 # After an edit: rules of the source, unit tests, half a minute of new seeds, a small cluster.
 check: build
 	@mkdir -p $(ALL)

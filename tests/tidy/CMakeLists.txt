@@ -22,6 +22,7 @@ if(NOT DC_SANITIZE)
 		LABELS tidy check quick COMPUTES)
 	dc_test(man COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/man.py ${CMAKE_SOURCE_DIR}
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES NEEDS mandoc)
+	dc_executable(json_manual json_manual.c LIBS dc_ctl)
 	dc_test(usage COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/usage.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES)
 	dc_test(perlcritic COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/perlcritic LABELS tidy COMPUTES NEEDS perlcritic mandoc)

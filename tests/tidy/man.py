@@ -98,10 +98,17 @@ def check_wait_reasons(root):
         yield f"{page} and wait.c: only one of them has the reason {key}"
 
 
+def check_json_page(root, bindir):
+    with open(os.path.join(root, "cli/distcloud-json.7")) as f:
+        if f.read() != run(os.path.join(bindir, "json_manual")).stdout:
+            yield "cli/distcloud-json.7 differs from the field lists: run make json-manual"
+
+
 def main():
     root, bindir = sys.argv[1], sys.argv[2]
     problems = [p for program, page in PAGES.items() for p in check(root, bindir, program, page)]
     problems += check_keys(root)
+    problems += check_json_page(root, bindir)
     problems += check_wait_reasons(root)
     print("\n".join(problems) or "all programs and their pages agree")
     return 1 if problems else 0
