@@ -212,10 +212,12 @@ def faults(r):
         write(f"{C}/{name}", 1 << 20)
     write(f"{A}/waits")
     r.live("durability set --yes --takeover manual /local local")
-    r.keep_open(f"{C}/local/disk.raw")
     r.keep_open(f"{C}/disk.raw", "fcntl.lockf(f, fcntl.LOCK_EX, 100, 1000)")
     r.keep_open(f"{C}/lost")
+    r.keep_open(f"{C}/local/disk.raw", "import time", "while True: os.pwrite(f, b'z', 0); os.fsync(f); time.sleep(0.05)")
+    r.until("--json durability show /local", '"logs": 1')
     r.state = "dead site"
+    r.server(39).kill()     # A writer that outlives its core server may leave nothing to take over.
     for server in r.cluster.of(site="nara"):
         server.kill()
     r.until("why /disk.raw", "has no session")
