@@ -31,6 +31,8 @@ uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct serv
 
 /* --- site.c --- */
 struct site_spec *ctl_site_described(const struct config *c, const char *name); /* NULL: it has none */
+/* Warns that a new site lies in the network of `other`. False if the user declines on a terminal. */
+bool ctl_confirm_shared_network(const struct ctl *c, const char *name, const char *other);
 
 /* --- vote.c --- */
 /* Orders one change of the votes and waits for it, as long as it advances; says on standard error why not.

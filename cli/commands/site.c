@@ -5,6 +5,7 @@
 #include "common/base/text.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 struct site_spec *ctl_site_described(const struct config *c, const char *name)
 {
@@ -14,16 +15,57 @@ struct site_spec *ctl_site_described(const struct config *c, const char *name)
 	return NULL;
 }
 
+/* Two rooms may share a network, so a script goes on. One that captures the output would hide the question. */
+bool ctl_confirm_shared_network(const struct ctl *c, const char *name, const char *other)
+{
+	ctl_warn("warning: the new site %s lies in the network of site %s. Each may get a copy or a vote, so "
+	         "they must not fail together. If they are one location, use the existing site",
+	         name, ctl_shown(other));
+	return !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO) || ctl_confirm(c);
+}
+
+/* The id of another site of the configuration that has all of one of its networks; 0: none. */
+static uint16_t enclosing_site(const struct config *c, const struct site_spec *spec)
+{
+	struct map_site site;
+
+	(void)site_spec_parse(spec, &site);
+	for (const struct map_site *s = c->site; s < c->site + c->sites; s++)
+		for (const struct prefix *q = s->prefix; s->id != site.id && q < s->prefix + s->prefixes; q++)
+			for (const struct prefix *p = site.prefix; p < site.prefix + site.prefixes; p++)
+				if (q->bits <= p->bits && prefix_holds(q, p->family, p->addr))
+					return s->id;
+	return 0;
+}
+
+static enum ctl_exit confirm_site(struct ctl *c, const struct site_spec *site, const char *name)
+{
+	const uint16_t other = enclosing_site(c->config, site);
+	const struct cluster_status *status;
+
+	if (!other)
+		return CTL_OK;
+	if (!(status = ctl_get_status(c)))
+		return CTL_FAILED;
+	FOR_EACH_IN(known, &status->all_sites)
+		if (known->id == site->id)
+			return CTL_OK;
+	return ctl_confirm_shared_network(c, name, config_site_name(c->config, other)) ? CTL_OK : CTL_DEGRADED;
+}
+
 static enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 {
 	const struct site_spec *site = ctl_site_described(c->config, name);
 	char shown[TEXT_ESCAPED_BYTES(sizeof(c->config->site[0].name))];
 	struct change_reply reply;
+	enum ctl_exit code;
 
 	name = text_escape(shown, sizeof(shown), name);
 	if (!site)
 		return fail_with(CTL_USAGE, "there is no [site %s] in %s: describe it there first, with its "
 		                 "prefixes and an id that no site ever had", name, c->config_path);
+	if ((code = confirm_site(c, site, name)) != CTL_OK)
+		return code;
 	if (!CALL_LEADER_ABOUT(c, arena_printf(ctl_arena(), "site %s", name), site_add, site, &reply))
 		return CTL_FAILED;
 	if (c->json)

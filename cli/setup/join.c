@@ -128,6 +128,8 @@ struct joining {
 	struct tls_key key;
 	bool key_is_new; /* no token is bound to it */
 	struct plan plan;
+	uint16_t asked_about; /* the last plan.enclosing that was confirmed or declined */
+	bool declined;
 };
 
 static bool make_plan(struct setup *s, struct joining *j)
@@ -183,6 +185,18 @@ static bool disks_suit_cluster(struct setup *s)
 	return good;
 }
 
+static bool confirm_plan(struct setup *s, struct joining *j)
+{
+	const struct plan *p = &j->plan;
+
+	install_say_plan(s, p);
+	if (p->enclosing && p->enclosing != j->asked_about)
+		j->declined = !ctl_confirm_shared_network(&s->ctl, p->config.machine_site,
+		                                          config_site_name(&p->config, p->enclosing));
+	j->asked_about = p->enclosing;
+	return !j->declined;
+}
+
 static bool enter(struct setup *s, struct joining *j)
 {
 	int rc;
@@ -191,7 +205,8 @@ static bool enter(struct setup *s, struct joining *j)
 	if (!install_prepare(s, j->token->hint[0], &j->host) || !find_key(s, &j->key) || !make_plan(s, j))
 		return false;
 	setup_say(s, "joining cluster %s with the id %" PRIu64, ctl_shown(s->config.name), s->config.cluster);
-	install_say_plan(s, &j->plan);
+	if (!confirm_plan(s, j))
+		return false;
 	if (ctl_member_of(&s->ctl))
 		return install_format(s, NULL);
 	if (!network_is_good(s) || (s->options->disks > 0 && !disks_suit_cluster(s)))
@@ -200,7 +215,8 @@ static bool enter(struct setup *s, struct joining *j)
 		if (i == SITE_ATTEMPTS || !make_plan(s, j))
 			return false;
 		setup_say(s, "another machine has changed the sites meanwhile");
-		install_say_plan(s, &j->plan);
+		if (!confirm_plan(s, j))
+			return false;
 	}
 	return rc == 0 && install_format(s, NULL);
 }
@@ -315,15 +331,15 @@ static bool is_not_shut_out(struct setup *s)
 	return true;
 }
 
-static bool begin(struct setup *s, const struct token *t)
+static enum ctl_exit begin(struct setup *s, const struct token *t)
 {
 	struct joining *j = mem_new(sizeof(*j));
-	bool good;
+	enum ctl_exit code;
 
 	j->token = t;
-	good = enter(s, j);
+	code = enter(s, j) ? CTL_OK : j->declined ? CTL_DEGRADED : CTL_FAILED;
 	mem_free(j);
-	return good;
+	return code;
 }
 
 static enum ctl_exit join(struct setup *s, const struct token *t)
@@ -342,7 +358,9 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	}
 	if (configured)
 		setup_say(s, "an earlier join has not finished: going on with %s", s->path);
-	code = configured || begin(s, t) ? finish(s) : CTL_FAILED;
+	code = configured ? CTL_OK : begin(s, t);
+	if (code == CTL_OK)
+		code = finish(s);
 	if (code == CTL_OK)
 		return setup_end(s, code, true, NULL);
 	if (files_exist(s->path, NULL) || files_exist(s->draft, NULL))

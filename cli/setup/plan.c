@@ -1,6 +1,7 @@
 #include "cli/setup/plan.h"
 
 #include "common/admin/limits.h"
+#include "common/admin/verbs/membership.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/config/host.h"
@@ -80,13 +81,14 @@ static bool choose_site(struct plan *p, const struct setup_options *o, const str
 
 	if (o->site || known)
 		snprintf(name, CONFIG_SITE_NAME_MAX, "%.31s", o->site ? o->site : config_site_name(c, known));
-	else if (namesake && site_has_hint(c, namesake->id))
+	else if (namesake ? site_has_hint(c, namesake->id) : !!site_in_other_case(c->site, c->sites, h->name))
 		snprintf(name, CONFIG_SITE_NAME_MAX, "%.20s-%" PRIu32, h->name, p->number);
 	else
 		snprintf(name, CONFIG_SITE_NAME_MAX, "%s", h->name);
 	if (!site_called(c, name) && !add_site(p, name, o, h))
 		return false;
 	c->own_site = site_called(c, name)->id;
+	p->enclosing = p->new_site ? by_address : 0;
 	return true;
 }
 
@@ -119,6 +121,18 @@ static uint16_t drop_hint_at(struct config *c, const char *addr)
 static bool refuse(char why[PLAN_WHY_BYTES], const char *text)
 {
 	snprintf(why, PLAN_WHY_BYTES, "%s", text);
+	return false;
+}
+
+/* Two sites in one location would get two copies of a file. */
+static bool site_is_distinct(struct config *c, const char *name, char why[PLAN_WHY_BYTES])
+{
+	const struct map_site *alike = site_in_other_case(c->site, c->sites, name);
+
+	if (!alike || site_called(c, name))
+		return true;
+	snprintf(why, PLAN_WHY_BYTES, "%.31s differs only in case from the site %.31s: say --site %.31s to "
+	         "join that, or give a new site another name", name, alike->name, alike->name);
 	return false;
 }
 
@@ -207,6 +221,8 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 	p->libvirt = o->libvirt;
 	if (c->project)
 		return plan_member(p, o, h, why);
+	if (o->site && !site_is_distinct(c, o->site, why))
+		return false;
 	if ((o->page && !can_reach(o->page, h)) || (o->nfs && !can_reach(o->nfs, h))) {
 		const unsigned family = strchr(h->address, ':') ? 6 : 4;
 

@@ -18,6 +18,7 @@ struct plan {
 	const char *data_on[SETUP_DISKS_MAX]; /* likewise */
 	bool libvirt;
 	bool new_site;        /* config.own_site is not in the cluster yet */
+	uint16_t enclosing;   /* the site in whose network the new one lies; 0: none */
 };
 
 /* Adds the machine to p->config. A hint server at its address is left out: that is of an earlier installation.

@@ -26,6 +26,7 @@ static void propose(struct hint *h, const struct map_site *site)
 bool sites_run_add(struct admin_call *call, const struct site_spec *in, struct change_reply *out)
 {
 	struct hint *h = call->ctx;
+	const struct map_site *alike;
 	struct map_site site;
 	enum status s;
 
@@ -45,6 +46,11 @@ bool sites_run_add(struct admin_call *call, const struct site_spec *in, struct c
 		return admin_reject(call, s, "it needs a name, and prefixes until the upgrade is finished");
 	if (s != STATUS_OK && s != STATUS_EXISTS)
 		return admin_reject(call, s, "there are as many sites as there can be");
+	/* The catalog does not refuse this, since it has to replay the logs of earlier releases. */
+	alike = site_in_other_case(catalog_map(h->catalog)->site, catalog_map(h->catalog)->sites, site.name);
+	if (s == STATUS_OK && alike)
+		return admin_reject(call, STATUS_BUSY, "its name differs only in case from that of site %s: "
+		                    "use that site, or choose another name", alike->name);
 	if (s == STATUS_OK)
 		propose(h, &site);
 	out->changed = s == STATUS_OK;

@@ -207,6 +207,26 @@ static void warn_of_few_sites(const struct hint *h, struct cluster_status *statu
 		PROBLEM_ADD(status, SITES_EMPTY, .detail = share);
 }
 
+static bool lists_server_in(const struct cluster_status *status, const struct map_site *site)
+{
+	FOR_EACH_IN(server, &status->servers)
+		if (strcmp(server->site, site->name) == 0)
+			return true;
+	return false;
+}
+
+/* A site is never deleted, so an empty one does not count. */
+static void warn_of_alike_sites(const struct hint *h, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	for (const struct map_site *s = map->site; s < map->site + map->sites; s++)
+		for (const struct map_site *older = map->site; older < s; older++)
+			if (strcasecmp(older->name, s->name) == 0 && lists_server_in(status, older) &&
+			    lists_server_in(status, s))
+				PROBLEM_ADD(status, SITES_ALIKE, .name = older->name, .other = s->name);
+}
+
 /* Of the leader's catalog: those of the others are as large. */
 static void add_catalog(const struct hint *h, struct cluster_status *status)
 {
@@ -351,6 +371,7 @@ static struct cluster_status *make_status(struct hint *h, struct arena *a, unsig
 		add_sites(h, status);
 		add_servers(h, status);
 		warn_of_few_sites(h, status);
+		warn_of_alike_sites(h, status);
 		clocks_warn(h, status);
 		add_catalog(h, status);
 		add_space(h, status);

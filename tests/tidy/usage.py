@@ -197,7 +197,8 @@ def remedies(c):
     for _, code, *_, remedy in problems.rows_of(problems.table_of(os.path.join(os.path.dirname(__file__), "../.."))):
         for command in problems.commands(remedy):
             words = re.sub(r"\b[A-Z]+\b", "18", re.sub(r"{\w+}", lambda field: fields.get(field[0], "19"), command)).split()
-            c.call(None, ["--config", f"{c.root}/{code}.conf", *words[1:]], 0 if "--help" in words else CTL_FAILED)
+            succeeds = "--help" in words or words[1:] == ["leave"] and os.geteuid() == 0    # there is nothing to leave
+            c.call(None, ["--config", f"{c.root}/{code}.conf", *words[1:]], 0 if succeeds else CTL_FAILED)
 
 
 def completion(c):

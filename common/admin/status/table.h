@@ -320,6 +320,10 @@
 	  "{detail} sites have core servers: new files get several replicas in one site, and keep " \
 	  "them there", \
 	  "add core servers in the other sites, or finish the upgrade") \
+	X(SITES_ALIKE, "sites-alike", NOTICE, NOTHING, \
+	  "the sites {name} and {other} differ only in case: if they are one location, its failure can " \
+	  "take two copies", \
+	  "if so, run distcloud leave on each machine of {other}, and join it again with --site {name}") \
 	X(FEW_SITES, "few-sites", NOTICE, NOTHING, \
 	  "{detail}", \
 	  "") \

@@ -24,3 +24,11 @@ bool site_spec_parse(const struct site_spec *spec, struct map_site *out)
 	return spec->id >= 1 && spec->id <= SITES_MAX && strlen(spec->name) < sizeof(out->name) &&
 	       out->prefixes == spec->prefixes.n;
 }
+
+const struct map_site *site_in_other_case(const struct map_site *sites, unsigned n, const char *name)
+{
+	for (const struct map_site *s = sites; s < sites + n; s++)
+		if (strcasecmp(s->name, name) == 0 && strcmp(s->name, name) != 0)
+			return s;
+	return NULL;
+}

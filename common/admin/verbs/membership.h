@@ -60,3 +60,6 @@ SCHEMA(vote_reply, VOTE_REPLY_FIELDS);
 ADMIN_VERB(vote, "vote", vote_request, vote_reply, .level = LEVEL_VOTES);
 
 ADMIN_VERB(stepdown, "stepdown", no_fields, no_fields);
+
+/* The first site whose name differs from `name` only in case; NULL: none. */
+const struct map_site *site_in_other_case(const struct map_site *sites, unsigned n, const char *name);

@@ -57,6 +57,7 @@ Test(plan, the_site_follows_from_the_network_unless_it_is_named)
 	cr_assert_str_eq(planned("d", "10.4.0.1", usual), "d 10.4.0.0/24 48 41 49");
 	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 48 41 49");
 	cr_assert_str_eq(planned("b", "10.4.0.1", usual), "b-4 10.4.0.0/24 48 41 49");
+	cr_assert_str_eq(planned("B", "10.4.0.1", usual), "B-4 10.4.0.0/24 48 41 49");
 	cr_assert_str_eq(planned("d", "10.4.0.1", (struct setup_options){.site = "b"}),
 	                 "b 10.2.0.0/16 48 41 49");
 	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.site = "e"}),
