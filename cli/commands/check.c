@@ -180,7 +180,11 @@ static void check_data_directory(struct report *r, const struct config *c, const
 static void check_directory(struct report *r, const struct config *c, const char *path)
 {
 	char *advice = c->directory[0] && c->kind != SERVER_ACCESS ? file_system_advice(c->directory) : NULL;
+	struct text_list of_boot = {0};
 
+	files_add_boot_advice(c, true, &of_boot);
+	FOR_EACH_IN(line, &of_boot)
+		report_say(r, REPORT_NOTICE, "%s", line);
 	if (advice)
 		report_say(r, REPORT_NOTICE, "%s", advice);
 	mem_free(advice);

@@ -20,7 +20,7 @@ static bool is_new(const char *file, const char *name)
 		return fail("%s", why);
 	snprintf(identity, sizeof(identity), "%s/identity", c.directory);
 	if (access(identity, F_OK) < 0 && !files_have_data_identity(&c) && !files_move_is_unfinished(&c))
-		return true;
+		return files_are_mounted(c.directory, c.data_directory);
 	return fail("%s has its directory already, %s: name the server that is new, such as "
 	            "distcloud format core2", name,
 	            access(identity, F_OK) == 0 ? c.directory : c.data_directory);

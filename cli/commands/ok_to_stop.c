@@ -1,5 +1,6 @@
 /* ok-to-stop: which servers are meant, the verdict (may_stop.c), and the files that are in use there. */
 #include "cli/commands/commands.h"
+#include "cli/host/system.h"
 #include "cli/rpc/machines.h"
 #include "cli/rpc/call.h"
 #include "common/admin/verbs/files.h"
@@ -217,6 +218,28 @@ static void print_details(const struct question *q)
 		       ctl_server_place(status_lookup(q->status, r->unknown.at[i])));
 }
 
+/* A reboot often follows. Only this machine's /etc/fstab is known. */
+static void warn_of_boot(const struct question *q)
+{
+	static struct config server;
+	const struct config *own = q->c->config;
+	const struct status_server *entry = own->kind ? servers_find(&q->servers, own->id) : NULL;
+	char file[CONFIG_PATH_MAX], why[512];
+	struct text_list advice = {0};
+
+	if (entry)
+		files_add_boot_advice(own, server_runs(entry), &advice);
+	for (const struct config_here *here = own->here; here < own->here + own->servers; here++) {
+		entry = servers_find(&q->servers, here->id);
+		config_find_file(q->c->config_path, here->name, file);
+		if (entry && config_load_server(&server, file, here->name, 0, why, sizeof(why)) == 0)
+			files_add_boot_advice(&server, server_runs(entry), &advice);
+	}
+	fflush(stdout);
+	FOR_EACH_IN(line, &advice)
+		ctl_warn("%s", ctl_shown(line));
+}
+
 static enum ctl_exit answer(struct question *q)
 {
 	struct stop_result *r = &q->result;
@@ -237,6 +260,7 @@ static enum ctl_exit answer(struct question *q)
 	} else if (PRINT_JSON(stop_result, r) != CTL_OK) {
 		return CTL_FAILED;
 	}
+	warn_of_boot(q);
 	return r->ok ? CTL_OK : CTL_DEGRADED;
 }
 

@@ -383,3 +383,23 @@ bool files_erase_server(const struct config *server)
 	return (!data[0] || erase_place(server, data, own_data)) &&
 	       erase_place(server, server->directory, own);
 }
+
+bool files_are_mounted(const char *dir, const char *data)
+{
+	char why[2 * CONFIG_PATH_MAX + 256];
+
+	return mounts_allow_format(dir, data, why, sizeof(why)) || fail("%s", why);
+}
+
+void files_add_boot_advice(const struct config *server, bool follow_links, struct text_list *list)
+{
+	const char *const dirs[] = {server->directory, server->data_directory};
+
+	for (unsigned i = 0; i < ARRAY_LEN(dirs) && server->kind != SERVER_ACCESS; i++) {
+		char *advice = mounts_boot_advice(dirs[i], follow_links);
+
+		if (advice && !texts_have(list, advice))
+			LIST_APPEND(ctl_arena(), list, arena_text(ctl_arena(), advice));
+		mem_free(advice);
+	}
+}

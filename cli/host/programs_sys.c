@@ -60,7 +60,7 @@ enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_mac
 
 	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0)
 		return fail_with(CTL_FAILED, "%s", why);
-	if (c.data_directory[0] && !mounts_have_both(c.directory, c.data_directory))
+	if (!files_are_mounted(c.directory, c.data_directory))
 		return CTL_FAILED;
 	if (c.kind != SERVER_ACCESS)
 		return run_program(file, name, c.kind, "--format",

@@ -3,6 +3,7 @@
 
 #include "cli/base/files.h"
 #include "cli/output/output.h"
+#include "common/disk/mounts.h"
 
 #include <sys/types.h>
 
@@ -65,17 +66,9 @@ void files_stop_server(const char *dir); /* whoever has started the one that hol
 int files_opened_by(const char *mount); /* a process with an open file there, in any namespace; 0: none */
 /* Deletes what this server has stored, in both of its directories, and nothing else. False if it runs. */
 bool files_erase_server(const struct config *server);
-
-/* --- mounts_sys.c --- */
-/* False if /etc/fstab names a place for a core server's SSD or slow disk that is not mounted. The other
- * functions are silent. */
-bool mounts_have_both(const char *dir, const char *data);
-/* The place in /etc/fstab, at or above `path`, on which nothing is mounted; NULL: none. mem_free() it. */
-char *mounts_missing(const char *path);
-bool mounts_is_mount_point(const char *dir);
-/* The block device that is mounted where `path` lies, for file systems such as btrfs whose files do not tell
- * it. Without one it returns `otherwise`. */
-dev_t mounts_source(const char *path, dev_t otherwise);
+bool files_are_mounted(const char *dir, const char *data); /* mounts_allow_format(), which says why not */
+/* Adds mounts_boot_advice() for each directory of a core or hint server, unless the list has it. */
+void files_add_boot_advice(const struct config *server, bool follow_links, struct text_list *list);
 
 /* --- user_sys.c: hint and core servers of new installations run as the user distcloud --- */
 /* Before a server is formatted: gives it its directories, if they are empty, and a sandbox. `new_machine`: the

@@ -192,6 +192,8 @@ static bool make_stage(struct run *r)
 
 	if (!r->confirm)
 		return directory_make_stage(NULL, r->stage);
+	if (!files_are_mounted(r->hint.directory, ""))
+		return false;
 	(void)user_confine(r->file, r->name, &r->hint, false);
 	if (state_dir_take(&r->dir, &r->hint, "catalog", true, why, sizeof(why)) < 0)
 		return fail("%s", why);

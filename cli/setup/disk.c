@@ -166,7 +166,7 @@ bool disk_may_format(const struct disk *d, const char *otherwise)
 	const bool begun = !d->is_new && files_exist(dir, DISK_FORMATTING);
 	char one[256];
 
-	if (data[0] && !slow_disk_is_mounted(dir, data))
+	if (data[0] ? !slow_disk_is_mounted(dir, data) : !files_are_mounted(dir, ""))
 		return false;
 	if (data[0] && !(begun && (!files_exist(data, "identity") || files_have_data_identity(&d->server))) &&
 	    !slow_disk_is_empty(data))
@@ -199,8 +199,7 @@ void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
 		          place_of_data(other));
 		return;
 	}
-	if (files_share_device(dir, "/"))
-		setup_say(s, "warning: %s is on the root file system. Is the disk mounted?", dir);
+	setup_warn_of_root_disk(s, dir);
 }
 
 static bool mark(const struct disk *d, const char *from, const char *to)

@@ -73,7 +73,7 @@ static bool may_begin(struct disk_work *w, const char *dir, uint64_t *bytes)
 		            "SSD, see how-to/move-an-index.md",
 		            old->server.id, data);
 	if (!slow_disk_has_level(w->status) || !disk_has_own_place(w->s, dir, 0) ||
-	    !mounts_have_both(dir, data))
+	    !files_are_mounted(dir, data))
 		return false;
 	if (!disk_is_formatted(old))
 		return fail("%s does not have the data of core server %" PRIu32 ": mount its disk", data,
@@ -105,7 +105,7 @@ static bool may_go_on(struct disk_work *w)
 {
 	const struct disk *d = &w->disk;
 
-	if (!mounts_have_both(d->server.directory, d->server.data_directory))
+	if (!files_are_mounted(d->server.directory, d->server.data_directory))
 		return false;
 	undo_places(&w->old);
 	if (!w->old.server.data_directory[0])

@@ -310,7 +310,7 @@ static bool may_format_both(const struct disk *d)
 	if (files_exist(dir, DISK_FORMATTING))
 		return disk_may_format(d, "mount an empty disk there");
 	if (files_have_data_identity(&d->server) && !files_have_identity(&d->server) &&
-	    !(mounts_have_both(dir, data) && slow_disk_has_ssd(dir)))
+	    !(files_are_mounted(dir, data) && slow_disk_has_ssd(dir)))
 		return false;
 	return slow_disk_is_mounted(dir, data) &&
 	       (files_have_data_identity(&d->server) || slow_disk_is_empty(data)) &&

@@ -77,12 +77,15 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 		return false;
 	for (unsigned i = 0; i < o->disks; i++)
 		if (!has_no_file(s, "core", i + 1) ||
+		    !files_are_mounted(o->data[i], o->data_on[i] ? o->data_on[i] : "") ||
 		    !is_empty(o->data[i], ", or name another one with --data") ||
 		    (o->data_on[i] && (!slow_disk_is_mounted(o->data[i], o->data_on[i]) ||
 		                       !slow_disk_is_empty(o->data_on[i]))))
 			return false;
 	if (o->mount && !files_exist("/dev/fuse", NULL))
 		return fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
+	if (!files_are_mounted(SETUP_STATE_DIR "/hint", ""))
+		return false;
 	if (!is_empty(SETUP_STATE_DIR "/hint", "") || !is_empty(SETUP_STATE_DIR "/access", "") ||
 	    (o->mount && !is_empty(o->mount, ", or name another one with --mount")) ||
 	    !host_find(o->address, towards, out))
@@ -137,6 +140,9 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 	if (p->libvirt)
 		setup_say(s, "  a mount that libvirt treats as shared storage; see how-to/libvirt.md");
 	setup_say(s, "  certificates, and the configuration %s", s->path);
+	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
+		if (here->kind == SERVER_CORE)
+			setup_warn_of_root_disk(s, here->path);
 }
 
 bool install_has_slow_disks(const struct setup *s)

@@ -202,12 +202,16 @@ void setup_say_file_system(const struct setup *s, const struct config *server)
 {
 	char *advice = file_system_advice(server->directory), *cut = NULL;
 	char *of_data = server->data_directory[0] ? file_system_advice(server->data_directory) : NULL;
+	struct text_list of_boot = {0};
 	struct hardware_disk disk;
 
+	files_add_boot_advice(server, true, &of_boot);
 	if (advice)
 		setup_say(s, "note: %s", advice);
 	if (of_data)
 		setup_say(s, "note: %s", of_data);
+	FOR_EACH_IN(line, &of_boot)
+		setup_say(s, "note: %s", line);
 	if (server->kind == SERVER_CORE && hardware_measure(server, true, &disk)) {
 		disk.limit = s->level >= LEVEL_LARGE_STORES ? disk.limit : CAPACITY_MAX;
 		cut = hardware_cut_short(&disk);
@@ -217,4 +221,10 @@ void setup_say_file_system(const struct setup *s, const struct config *server)
 	mem_free(cut);
 	mem_free(of_data);
 	mem_free(advice);
+}
+
+void setup_warn_of_root_disk(const struct setup *s, const char *dir)
+{
+	if (files_share_device(dir, "/"))
+		setup_say(s, "warning: %s is on the root file system. Is the disk mounted?", dir);
 }

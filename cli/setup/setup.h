@@ -52,6 +52,7 @@ PRINTF(2, 3) void setup_say(const struct setup *s, const char *fmt, ...); /* wit
 /* The same for a long wait: a changed text every other second at most, and the same one now and then. */
 PRINTF(3, 4) void setup_say_progress(const struct setup *s, struct setup_progress *p, const char *fmt, ...);
 void setup_say_file_system(const struct setup *s, const struct config *server); /* what to set, and to know */
+void setup_warn_of_root_disk(const struct setup *s, const char *dir);
 /* Sends standard output where setup_say() writes, until setup_undivert() gets the result. */
 int setup_divert(const struct setup *s);
 void setup_undivert(int out);

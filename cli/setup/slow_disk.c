@@ -23,7 +23,7 @@ bool slow_disk_is_mounted(const char *dir, const char *data)
 {
 	const bool on_root = files_share_device(data, "/");
 
-	if (!mounts_have_both(dir, data))
+	if (!files_are_mounted(dir, data))
 		return false;
 	if (files_within(dir, data) || files_within(data, dir))
 		return fail("%s overlaps with %s: the SSD and the slow disk each need a place of their own",

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/program.h"
+#include "common/disk/mounts.h"
 #include "common/server/data_dir.h"
 #include "common/server/platform_sys.h"
 
@@ -119,6 +120,8 @@ static int format(struct server *s)
 	int rc;
 
 	say_doubts(&s->config);
+	if (!mounts_allow_format(s->config.directory, s->config.data_directory, why, sizeof(why)))
+		return fail(s, EXIT_FAILED, why);
 	rc = take_directory(s, true, why, sizeof(why));
 
 	if (rc == 0) {
