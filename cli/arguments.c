@@ -1,5 +1,6 @@
 #include "cli/arguments.h"
 
+#include "cli/base/values.h"
 #include "cli/complete.h"
 #include "cli/help.h"
 #include "cli/options.h"
@@ -89,6 +90,23 @@ static bool fits(const struct ctl *c, const struct command *command)
 	return !wrong;
 }
 
+static char **split_at_commas(char **words)
+{
+	struct text_list items = {0};
+	char **split;
+
+	for (; *words; words++)
+		if (strchr(*words, ','))
+			list_split(*words, &items);
+		else
+			LIST_APPEND(ctl_arena(), &items, *words);
+	split = arena_alloc(ctl_arena(), (items.n + 1) * sizeof(*split));
+	for (size_t i = 0; i < items.n; i++)
+		split[i] = arena_text(ctl_arena(), items.at[i]);
+	split[items.n] = NULL;
+	return split;
+}
+
 static const struct command *choose(char **words, struct ctl *c)
 {
 	const struct command *command = find_command(words, false);
@@ -100,6 +118,8 @@ static const struct command *choose(char **words, struct ctl *c)
 	if (!command)
 		return NULL;
 	c->arguments = words + words_matched(command, words);
+	if (command->takes_list)
+		c->arguments = split_at_commas(c->arguments);
 	return fits(c, command) ? command : NULL;
 }
 
@@ -134,7 +154,10 @@ const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum
 		return NULL;
 	switch (options_read(argc, argv, c)) {
 	case OPTIONS_READ:
-		return choose(argv + optind, c);
+		if (!argv[optind] || strcmp(argv[optind], "help") != 0)
+			return choose(argv + optind, c);
+		optind++;
+		__attribute__((fallthrough));
 	case OPTIONS_HELP:
 		help_print(find_command(argv + optind, false), argv[optind]);
 		*code = CTL_OK;

@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 
 #define JOBS_FILE "backups.json"
+#define JOBS_REMEDY "correct it, or delete it and repeat distcloud backup schedule for each job"
 #define RECORD_NAME_BYTES (sizeof(BACKUP_JOB_XATTR) + 16)
 
 /* --- the file --- */
@@ -31,16 +32,24 @@ bool jobs_load(const struct ctl *c, struct backup_job_list *out)
 	                      (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
 	struct arena *a = ctl_arena();
 	struct jobs_file file = {0};
-	bool good =
-		has_none || FROM_JSON(jobs_file, a, arena_take_json(a, json_load_file(path, 0, NULL)), &file);
+	json_error_t error = {0};
+	json_t *json = has_none ? NULL : arena_take_json(a, json_load_file(path, 0, &error));
+	bool good = has_none || FROM_JSON(jobs_file, a, json, &file);
 
 	FOR_EACH_IN(job, &file.jobs)
 		good = good && *job->path == '/' && *job->target == '/' && is_mark(job->mark) &&
 		       job->keep > 0 && job->keep <= INT64_MAX && job->min_age_s <= UINT32_MAX &&
 		       job->full_every_s <= UINT32_MAX;
 	*out = file.jobs;
-	return good || fail("%s is damaged; delete it, and repeat distcloud backup schedule for each job",
-	                    shown(path, NULL));
+	if (good)
+		return true;
+	if (!json && error.line > 0)
+		return fail("%s is damaged in line %d: %s; " JOBS_REMEDY, shown(path, NULL), error.line,
+		            ctl_shown(error.text));
+	return fail("%s is damaged: %s; " JOBS_REMEDY, shown(path, NULL),
+	            ctl_shown(!json          ? error.text
+	                      : file.invalid ? file.invalid
+	                                     : "a job has a wrong path, target, mark or retention"));
 }
 
 bool jobs_save(const struct ctl *c, const struct backup_job_list *jobs)

@@ -31,7 +31,7 @@ static bool seconds_given(const struct ctl *c, const struct command_option *opti
 
 	if (!ctl_has(c, option))
 		return true;
-	if (!time_parse(ctl_value(c, option), &time))
+	if (!(option == &backup_full_every ? interval_parse : time_parse)(ctl_value(c, option), &time))
 		return false;
 	*out = (uint64_t)(time / NSEC_SEC);
 	return true;

@@ -44,6 +44,7 @@ struct command {
 	const char *help;     /* for COMMAND --help; begins with "usage: distcloud WORDS" */
 
 	unsigned arguments_min, arguments_max;
+	bool takes_list; /* commas separate its arguments too */
 	const struct command_option *const *options; /* OPTIONS(&one, &another); NULL: none */
 	unsigned flags;
 	const struct command_result *results;

@@ -47,6 +47,19 @@ bool time_parse(const char *text, nsec_t *out)
 	return true;
 }
 
+bool interval_parse(const char *text, nsec_t *out)
+{
+	static const char *const words[][2] = {
+		{"hour", "hourly"}, {"day", "daily"}, {"week", "weekly"}, {"month", "monthly"}};
+
+	for (unsigned i = 0; i < ARRAY_LEN(words); i++)
+		if (strcasecmp(text, words[i][0]) == 0 || strcasecmp(text, words[i][1]) == 0) {
+			*out = unit_called(words[i][0]);
+			return true;
+		}
+	return time_parse(text, out);
+}
+
 char *time_format(nsec_t time, char out[TIME_TEXT_BYTES])
 {
 	unsigned i = 0;

@@ -9,6 +9,8 @@
 /* A whole number and a unit: ms, s, m or min, h, d, w, or the unit's word, as in "2 hours". A month has
  * 30 days. False: it is none, or longer than 100 years. */
 MUST_CHECK bool time_parse(const char *text, nsec_t *out);
+/* For options that say how often: also a unit alone, such as "day", and "hourly" to "monthly". */
+MUST_CHECK bool interval_parse(const char *text, nsec_t *out);
 
 #define TIME_TEXT_BYTES 24
 /* In the largest unit that divides it, as time_parse() reads it: "90s", "36h", "30d". Returns `out`. */

@@ -53,12 +53,15 @@ static void print_time(const struct time_setting *t, bool known, uint64_t second
 		       time ? t->meaning : t->meaning_of_none);
 }
 
-/* False: it is neither whole seconds nor the word for none. */
+/* False: it is neither whole seconds nor a word for none. For the trash, "never" could mean that files are
+ * never kept, or never purged. */
 static bool seconds_given(const char *text, const struct time_setting *t, uint64_t *out)
 {
+	const bool none = strcasecmp(text, t->none) == 0 || strcasecmp(text, "off") == 0;
 	nsec_t time = 0;
 
-	if (strcmp(text, t->none) != 0 && (!time_parse(text, &time) || time == 0 || time % NSEC_SEC != 0))
+	if (!none && (!(t->option == &option_scrub_every ? interval_parse : time_parse)(text, &time) ||
+	              time == 0 || time % NSEC_SEC != 0))
 		return false;
 	*out = (uint64_t)(time / NSEC_SEC);
 	return true;

@@ -1,6 +1,7 @@
 /* project create, set, remove, list and show. */
 #include "cli/commands/project.h"
 
+#include "cli/base/values.h"
 #include "cli/rpc/call.h"
 #include "common/base/clock.h"
 #include "common/base/text.h"
@@ -10,7 +11,6 @@
 
 #define ASK_EVERY (100 * NSEC_MSEC)
 #define REFUSALS_END (150 * NSEC_MSEC) /* more than REFUSAL_HOLDS in access-server/volume/projects/quota.c */
-#define AMOUNT_MAX ((uint64_t)1 << 62)
 
 static const struct command_option option_quota = {.name = "quota", .has_value = true};
 static const struct command_option option_files = {.name = "files", .has_value = true};
@@ -27,37 +27,10 @@ SCHEMA(project_removal, PROJECT_REMOVAL_FIELDS);
 
 /* --- settings --- */
 
-/* "2T", "2TiB" or "none". `thousand`: what K stands for. False: it is none of these. */
-static bool amount(const char *text, uint64_t thousand, uint64_t *out)
+static bool words(const char *text, struct text_list *out)
 {
-	static const char units[] = "KMGTP";
-	const char *unit;
-	uint64_t n;
-	char *end;
-
-	if (strcmp(text, "none") == 0)
-		return true;
-	if (text[0] < '0' || text[0] > '9')
-		return false;
-	n = strtoull(text, &end, 10);
-	unit = *end ? strchr(units, *end == 'k' ? 'K' : *end) : NULL;
-	for (const char *u = units; unit && u <= unit; u++)
-		n = n > AMOUNT_MAX / thousand ? UINT64_MAX : n * thousand;
-	end += unit != NULL;
-	if (n == 0 || n > AMOUNT_MAX || (*end && (!unit || thousand != 1024 || strcmp(end, "iB") != 0)))
-		return false;
-	*out = n;
-	return true;
-}
-
-/* Words between commas; `nothing` stands for an empty list. */
-static bool words(const char *text, const char *nothing, struct text_list *out)
-{
-	char *rest = strcmp(text, nothing) == 0 ? NULL : arena_text(ctl_arena(), text);
-
-	while (rest)
-		LIST_APPEND(ctl_arena(), out, strsep(&rest, ","));
-	return !texts_have(out, "") && text_is_utf8(text);
+	list_split(text, out);
+	return out->n > 0 && text_is_utf8(text);
 }
 
 static bool add_settings(const struct ctl *c, struct project_order *o)
@@ -85,11 +58,14 @@ static bool add_settings(const struct ctl *c, struct project_order *o)
 		const char *text = ctl_value(c, rows[i].option);
 
 		*rows[i].given = text != NULL;
-		if (text && !(rows[i].thousand ? amount(text, rows[i].thousand, rows[i].value)
-		                               : words(text, rows[i].nothing, rows[i].value)))
+		if (text && strcmp(text, rows[i].nothing) != 0 &&
+		    !(rows[i].thousand ? amount_parse(text, rows[i].thousand, rows[i].value)
+		                       : words(text, rows[i].value)))
 			return fail("--%s %s: use %s, or %s", rows[i].option->name, ctl_shown(text),
 			            rows[i].example, rows[i].nothing);
 	}
+	for (size_t i = 0; i < o->nfs.n; i++)
+		o->nfs.at[i] = network_with_length(o->nfs.at[i]);
 	return true;
 }
 

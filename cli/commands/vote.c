@@ -162,6 +162,7 @@ const struct command command_vote_add = {
 	.help = vote_add_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.takes_list = true,
 	.options = OPTIONS(&option_no_vote),
 	.results = RESULT(vote_reply),
 	.run = ctl_vote_add,
@@ -180,6 +181,7 @@ const struct command command_vote_remove = {
 	.help = vote_remove_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.takes_list = true,
 	.results = RESULT(vote_reply),
 	.run = ctl_vote_remove,
 };

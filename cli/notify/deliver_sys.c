@@ -101,7 +101,10 @@ static pid_t start(const char *const argv[], int in, int out)
 		closefrom(STDERR_FILENO + 1);
 		execv(argv[0], (char *const *)argv);
 	}
-	fprintf(stderr, "cannot run it: %s", err_text(-errno));
+	if (errno == ENOENT && access(argv[0], F_OK) == 0)
+		fputs("cannot run it: its line 1 names a missing interpreter, or ends with CRLF", stderr);
+	else
+		fprintf(stderr, "cannot run it: %s", err_text(-errno));
 	_exit(127);
 }
 

@@ -98,7 +98,7 @@ static const char *check_set(const struct ctl *c)
 			continue;
 		snprintf(text, sizeof(text),
 		         "\"%.200s\" is no mail address: write each as name@example.org or root, with blanks "
-		         "between them",
+		         "or commas between them",
 		         ctl_shown(*address));
 		return text;
 	}
@@ -137,6 +137,7 @@ const struct command command_notify_set = {
 		"--after is how long an error has to last before it is told: 5min unless it is set. A\n"
 		"critical problem waits a fifth of that, and a warning three times as long.\n",
 	.arguments_max = NOTIFY_ADDRESSES_MAX,
+	.takes_list = true,
 	.options = OPTIONS(&option_after),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = check_set,

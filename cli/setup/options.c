@@ -1,5 +1,6 @@
 #include "cli/setup/options.h"
 
+#include "cli/base/values.h"
 #include "cli/host/system.h"
 
 #include <stdio.h>
@@ -43,6 +44,8 @@ static const char *check_paths(const struct setup_options *o)
 	unsigned n = 2;
 
 	for (unsigned i = 0; i < o->disks; i++) {
+		if (strstr(o->data[i], ",/"))
+			return "--data takes one directory: repeat it, as in --data /srv/a --data /srv/b";
 		path[n++] = o->data[i];
 		if (o->data_on[i] && !setup_is_plain_path(o->data_on[i]))
 			return "--data-on takes " SETUP_PLAIN_PATH;
@@ -73,6 +76,17 @@ static const char *check_advertise(const struct setup_options *o, bool joins)
 	return NULL;
 }
 
+/* The list as the configuration takes it. */
+static const char *with_lengths(const char *list)
+{
+	char *rest = arena_text(ctl_arena(), list), *one;
+	const char *all = "";
+
+	while ((one = strtok_r(rest, " ,", &rest)))
+		all = arena_printf(ctl_arena(), "%s%s%s", all, *all ? "," : "", network_with_length(one));
+	return all;
+}
+
 static bool are_networks(const char *list)
 {
 	char text[PATH_BYTES_MAX + 1], *rest = text, *one;
@@ -94,6 +108,8 @@ const char *setup_finish_options(struct setup_options *o, bool joins)
 
 	if ((no_data && o->disks) || (no_mount && o->mount))
 		return "--data and --mount contradict --no-data, --no-mount and --witness";
+	o->page = o->page ? with_lengths(o->page) : NULL;
+	o->nfs = o->nfs ? with_lengths(o->nfs) : NULL;
 	if ((o->page && !are_networks(o->page)) || (o->nfs && !are_networks(o->nfs)))
 		return "--page and --nfs take the networks of the clients, in up to 150 bytes, such as "
 		       "10.1.0.0/16,10.2.0.7/32,2001:db8:1::/64";

@@ -20,8 +20,11 @@ static enum schedule_period period_given(const struct ctl *c)
 {
 	const char *word = ctl_value(c, &option_every);
 	enum schedule_period period = 0;
+	nsec_t every;
 
-	while (period < SCHEDULE_PERIODS && !(word && strcmp(word, schedule_period_word(period)) == 0))
+	if (!word || !interval_parse(word, &every))
+		return SCHEDULE_PERIODS;
+	while (period < SCHEDULE_PERIODS && every != schedule_period_seconds(period) * NSEC_SEC)
 		period++;
 	return period;
 }

@@ -62,7 +62,7 @@ static int take_duration(struct parser *p, const struct config_key *k, const cha
 {
 	nsec_t *time = field_of(p->c, k);
 
-	if (k->never && strcasecmp(value, "never") == 0)
+	if (k->never && (strcasecmp(value, "never") == 0 || strcasecmp(value, "off") == 0))
 		*time = NSEC_NEVER;
 	else if (config_parse_duration(value, time) < 0)
 		return config_wrong(p, "%s \"%s\": use a duration such as 500ms or 5s", k->name, value);

@@ -161,7 +161,7 @@ def page(cities):
     reader, hosts = begin(cities)
     first, second, third = hosts
     first.says("distcloud notify test", "no addresses", well=NO)
-    for address in ("|/bin/sh", "/etc/passwd", "a@b\nBcc: c@d", "a@b,c@d", "-oQ/tmp"):
+    for address in ("|/bin/sh", "/etc/passwd", "a@b\nBcc: c@d", "a@b,|c", "-oQ/tmp"):
         first.says(f"distcloud notify set -- {shlex.quote(address)}", "is no mail address", well=USAGE)
     second.write("/run/hook.py", HOOK)
     second.run("/usr/bin/python3 /run/hook.py >/dev/null 2>&1 & until [ -e /run/posted ]; do kill -0 $!; sleep 0.05; done; "

@@ -51,7 +51,7 @@ def commands(cluster, top):
                            ("project geo is exported", "set bio --nfs 127.9.0.0/16"), ("no project", "show taken"),
                            ("is reserved", "create default"), ("is reserved", "create lost-5")):
         refused(cluster, words, f"project {command}")
-    for size in "much", "1.5G", "10GB", "10g":
+    for size in "much", "1.5G", "10Gb", "10GBit":
         refused(cluster, "a whole number with K, M, G, T or P", f"project set geo --quota {size}", 64)
     expect([p["name"] for p in json.loads(cluster.distcloud("--json", "project", "list"))] == ["geo", "bio"], "list")
     write(f"{top}/bio/sample", MIB)
