@@ -313,6 +313,7 @@ TESTS = [
     *script("install/remedies.py",
             full("remedies_alone", 50, words="alone", megabytes=600),
             full("remedies_three", 50, words="three")),
+    *script("install/slips.py", quick("slips", 10, "disks"), needs="loop"),
     *script("install/clone.py", full("clone", 30), needs="loop"),
     *script("install/large_disks.py", full("large_disks", 20), needs="loop mkfs.xfs"),
     *script("install/slow_disks.py",

@@ -2,7 +2,7 @@ if(TARGET dc_ctl)
 	dc_unit_test(ctl_codes_test PLANTS test_codes.c test_daily.c test_rescue.c test_since.c LIBS dc_ctl dc_disk_uring
 		NEEDS io_uring)
 	dc_unit_test(ctl_commands_test test_apart.c test_check.c test_commands.c test_hardware.c test_plan.c
-		test_times.c LIBS dc_ctl)
+		test_times.c test_values.c LIBS dc_ctl)
 	dc_unit_test(ctl_notify_test test_notify.c LIBS dc_ctl)
 	dc_executable(recorded_distcloud recorded/replay.c ${PROJECT_SOURCE_DIR}/cli/main.c LIBS dc_ctl)
 	target_link_options(recorded_distcloud PRIVATE LINKER:--wrap=ask,--wrap=ask_connect,--wrap=ask_connected)

@@ -204,3 +204,28 @@ Test(status, is_as_recorded)
 	json_decref(recorded);
 	json_decref(seen);
 }
+
+static bool tells_of_alike_sites(void)
+{
+	json_t *status = hint_status_json(g.node[rig_leader(&g)].hint);
+	char *text = json_dumps(status, 0);
+	const bool tells = strstr(text, "the sites nara and Nara differ only in case") != NULL;
+
+	free(text);
+	json_decref(status);
+	return tells;
+}
+
+Test(status, names_sites_that_differ_only_in_case_while_both_have_servers)
+{
+	rig_init(&g, 1, 2, 1);
+	g.config.site[g.config.sites++] = (struct map_site){.id = 2, .name = "Nara"};
+	rig_wipe(&g, 0);
+	rig_start(&g, 0);
+	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
+	rig_open(&g, 0);
+	cr_assert_not(tells_of_alike_sites());
+	g.client[1].site = "Nara";
+	rig_open(&g, 1);
+	cr_assert(tells_of_alike_sites());
+}
