@@ -50,7 +50,7 @@ SCHEMA(file_group, FILE_GROUP_FIELDS);
 SCHEMA(durability_group, DURABILITY_GROUP_FIELDS);
 
 /* Lists the group of the path and those below it, or all. A reply's `next` is the next request's `after`. */
-#define GROUPS_REQUEST_FIELDS(X) X(EXACT_PATH, path, OPTIONAL) X(NUMBER, after, OPTIONAL)
+#define GROUPS_REQUEST_FIELDS(X) X(EXACT_PATH, path, OPTIONAL, STRICT) X(NUMBER, after, OPTIONAL)
 SCHEMA(groups_request, GROUPS_REQUEST_FIELDS);
 #define GROUPS_REPLY_FIELDS(X) X(LIST(durability_group), groups) X(NUMBER, next, OPTIONAL, INTERNAL)
 SCHEMA(groups_reply, GROUPS_REPLY_FIELDS);

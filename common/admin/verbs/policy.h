@@ -9,9 +9,9 @@ SCHEMA_ENUM(compression_policy, COMPRESSION_POLICY_UNKNOWN, COMPRESSION_POLICIES
 
 /* A reply has these from LEVEL_POLICY_TIMES on. */
 #define POLICY_TIME_FIELDS(X) \
-	X(NUMBER, scrub_every_s, OPTIONAL, DOC("0: never")) \
-	X(NUMBER, rebuild_after_s, OPTIONAL, DOC("0: never")) \
-	X(NUMBER, trash_s, OPTIONAL, DOC("0: off"))
+	X(NUMBER, scrub_every_s, OPTIONAL, STRICT, DOC("0: never")) \
+	X(NUMBER, rebuild_after_s, OPTIONAL, STRICT, DOC("0: never")) \
+	X(NUMBER, trash_s, OPTIONAL, STRICT, DOC("0: off"))
 
 #define CLUSTER_POLICY_FIELDS(X) \
 	X(ENUM(alone_policy), alone) \
@@ -27,7 +27,7 @@ SCHEMA(cluster_policy, CLUSTER_POLICY_FIELDS);
 #define POLICY_REQUEST_FIELDS(X) \
 	X(TEXT, alone, OPTIONAL) \
 	X(TEXT, prefer, OPTIONAL) \
-	X(TEXT, compression, OPTIONAL) \
+	X(TEXT, compression, OPTIONAL, STRICT) \
 	POLICY_TIME_FIELDS(X)
 SCHEMA(policy_request, POLICY_REQUEST_FIELDS);
 

@@ -11,7 +11,7 @@
 	X(NUMBER, nonce, DEFAULTED) \
 	X(NUMBER, quota_bytes, OPTIONAL) X(NUMBER, files_max, OPTIONAL) \
 	X(NUMBER, iops, OPTIONAL) X(NUMBER, rate, OPTIONAL) \
-	X(TEXTS, sites, OPTIONAL) X(TEXTS, nfs, OPTIONAL) \
+	X(TEXTS, sites, OPTIONAL, STRICT) X(TEXTS, nfs, OPTIONAL, STRICT) \
 	X(TEXT, name)
 SCHEMA(project_order, PROJECT_ORDER_FIELDS);
 ADMIN_VERB(project_change, "project", project_order, no_fields, .level = LEVEL_PROJECTS);
