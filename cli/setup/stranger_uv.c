@@ -123,7 +123,7 @@ bool stranger_ask(const struct token *t, const struct tls_key *key, const char *
 		ask_once(&config, r.hint[i].addr, &q);
 		*out = q.answer;
 		if (out->admin_cert.has.cert)
-			return out->has.welcome ||
+			return !out->welcome.invalid ||
 			       fail("the cluster's answer cannot be read: %s; install its release of distcloud",
 			            out->welcome.invalid);
 		if (out->has.error)
