@@ -122,6 +122,7 @@ static bool prepare(struct run *r)
 	const nsec_t end = clock_boottime() + PREPARE_WITHIN;
 
 	for (;; rest(r)) {
+		CTL_ARENA_SCOPE;
 		char why[WHY_BYTES] = "", lacks[WHY_BYTES] = "the leader does not answer";
 		struct cluster_status *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
 		const bool ready = status && !why[0] && is_prepared(r, status, lacks);
@@ -183,6 +184,7 @@ static void watch_fault(struct run *r)
 	nsec_t all_down_at = r->broke_at;
 
 	for (; !r->result && clock_boottime() < end; rest(r)) {
+		CTL_ARENA_SCOPE;
 		char why[WHY_BYTES] = "";
 		struct cluster_status *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
 		const struct status_server *back = note_down(r, status);
@@ -225,6 +227,7 @@ static bool wait_for_recovery(struct run *r)
 	nsec_t healthy_at = 0;
 
 	for (;; rest(r)) {
+		CTL_ARENA_SCOPE;
 		char why[WHY_BYTES] = "";
 		struct cluster_status *status = watch_look(r->c, &r->watch, RECOVERY_TROUBLE, why);
 		const nsec_t now = clock_boottime();
