@@ -116,8 +116,8 @@ static enum ctl_exit run_list(struct ctl *c, const char *given)
 		if (!c->json) {
 			table_print_list(columns, &all.runs);
 			print_notes(&all.runs);
-		} else if (PRINT_JSON(listed_runs, &all) != CTL_OK) {
-			code = CTL_FAILED;
+		} else {
+			PRINT_JSON(listed_runs, &all);
 		}
 	}
 	if (t.fault) {
@@ -222,7 +222,7 @@ static enum ctl_exit run_verify(struct ctl *c, const char *given)
 	if (good && !target_each(&t, c->arguments[1], verify_guest, &v))
 		paths_append(&v.faults, last_failure());
 	if (good && c->json)
-		good = PRINT_JSON(verdict, &v) == CTL_OK;
+		PRINT_JSON(verdict, &v);
 	else if (good)
 		print_verdict(&v, v.faults.n == 0);
 	good = good && v.faults.n == 0;

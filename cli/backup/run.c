@@ -387,8 +387,8 @@ static enum ctl_exit run(struct ctl *c, const char *dir)
 	else
 		FOR_EACH_IN(job, &jobs)
 			code = worse(code, run_job(c, job->path, job, &result.guests));
-	if (c->json && result.guests.n > 0 && PRINT_JSON(backup_result, &result) != CTL_OK)
-		code = CTL_FAILED;
+	if (c->json && result.guests.n > 0)
+		PRINT_JSON(backup_result, &result);
 	return code;
 }
 

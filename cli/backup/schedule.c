@@ -250,7 +250,7 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 	agreed = consent(c, dir, job);
 	good = agreed && (!job || end_job(c, &jobs, index)) && end_record(dir, machine, job);
 	if (good && c->json)
-		good = PRINT_JSON(ended_job, (&(struct ended_job){.path = dir, .machine = machine})) == CTL_OK;
+		PRINT_JSON(ended_job, (&(struct ended_job){.path = dir, .machine = machine}));
 	else if (good)
 		printf("%s no longer backs up %s; the backups stay\n", shown(machine, NULL), shown(dir, NULL));
 	mem_free(dir);

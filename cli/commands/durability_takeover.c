@@ -104,8 +104,8 @@ static enum ctl_exit take_all(struct ctl *c, const struct durability_group_list 
 		if (!c->json)
 			printf("%s is taken over: its guest can start in another site\n", group->setting.path);
 	}
-	if (c->json && PRINT_JSON(takeover_result, &result) != CTL_OK)
-		return CTL_FAILED;
+	if (c->json)
+		PRINT_JSON(takeover_result, &result);
 	return result.taken_over.n == waiting->n ? CTL_OK : CTL_FAILED;
 }
 

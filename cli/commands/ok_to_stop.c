@@ -257,8 +257,8 @@ static enum ctl_exit answer(struct question *q)
 		printf("%s: %s %s be stopped now: %s\n", r->ok ? "yes" : "no", q->what,
 		       r->ok ? "may" : "must not", r->why);
 		print_details(q);
-	} else if (PRINT_JSON(stop_result, r) != CTL_OK) {
-		return CTL_FAILED;
+	} else {
+		PRINT_JSON(stop_result, r);
 	}
 	warn_of_boot(q);
 	return r->ok ? CTL_OK : CTL_DEGRADED;

@@ -174,9 +174,9 @@ static enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
 	if (code != CTL_OK || (code = wait_until_gone(c, name)) == CTL_FAILED)
 		return code;
 	removal.removed = code == CTL_OK;
-	if (c->json && PRINT_JSON(project_removal, &removal) != CTL_OK)
-		code = CTL_FAILED;
-	else if (!c->json && code == CTL_OK)
+	if (c->json)
+		PRINT_JSON(project_removal, &removal);
+	else if (code == CTL_OK)
 		printf("project %s is removed; its space comes back in the background\n", ctl_shown(name));
 	return code;
 }

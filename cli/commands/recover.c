@@ -198,8 +198,8 @@ static enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 	add_lost_pages(c, &r);
 	if (!c->json)
 		say(&r, accept);
-	else if (PRINT_JSON(recover_result, &r) != CTL_OK)
-		return CTL_FAILED;
+	else
+		PRINT_JSON(recover_result, &r);
 	return verdict(&r, accept);
 }
 

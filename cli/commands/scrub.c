@@ -55,8 +55,8 @@ static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
 	if (!status)
 		return CTL_FAILED;
 	CALL_ALL(c, &status->servers, SERVER_CORE, scrub, NULL, add_start, &r);
-	if (c->json && PRINT_JSON(scrub_starts, &r) != CTL_OK)
-		return CTL_FAILED;
+	if (c->json)
+		PRINT_JSON(scrub_starts, &r);
 	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 
@@ -68,8 +68,8 @@ static enum ctl_exit ctl_scrub_stop(struct ctl *c, const char *unused UNUSED)
 	if (!status)
 		return CTL_FAILED;
 	CALL_ALL(c, &status->servers, SERVER_CORE, scrub_stop, NULL, add_stop, &r);
-	if (c->json && PRINT_JSON(scrub_stops, &r) != CTL_OK)
-		return CTL_FAILED;
+	if (c->json)
+		PRINT_JSON(scrub_stops, &r);
 	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 
@@ -132,8 +132,8 @@ static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 	CALL_ALL(c, &status->servers, SERVER_CORE, scrub_report, NULL, add_report, &r);
 	if (!c->json)
 		table_print_list(columns, &r.rows);
-	if (c->json && PRINT_JSON(scrub_reports, &r) != CTL_OK)
-		return CTL_FAILED;
+	else
+		PRINT_JSON(scrub_reports, &r);
 	return r.degraded ? CTL_DEGRADED : CTL_OK;
 }
 

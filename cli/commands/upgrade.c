@@ -238,8 +238,8 @@ static enum ctl_exit ctl_upgrade(struct ctl *c, const char *unused UNUSED)
 		return finish(c, status, &plan);
 	if (!c->json)
 		print_plan(status, &plan);
-	else if (PRINT_JSON(upgrade_plan, &plan) != CTL_OK)
-		return CTL_FAILED;
+	else
+		PRINT_JSON(upgrade_plan, &plan);
 	return plan.safe ? CTL_OK : CTL_DEGRADED;
 }
 

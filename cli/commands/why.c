@@ -492,8 +492,8 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 		ctl_add_bad_pages(c, status, r.file.ino);
 	add_problems(status, &r);
 	code = say(&r, c->json);
-	if (c->json && PRINT_JSON(why_result, &r) != CTL_OK)
-		code = CTL_FAILED;
+	if (c->json)
+		PRINT_JSON(why_result, &r);
 	return code;
 }
 

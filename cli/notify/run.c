@@ -258,8 +258,8 @@ static enum ctl_exit look_once(struct ctl *c, bool test)
 	}
 	if (!json)
 		print_result(&r);
-	else if (PRINT_JSON(notify_result, &r.result) != CTL_OK)
-		return CTL_FAILED;
+	else
+		PRINT_JSON(notify_result, &r.result);
 	return r.failed || is_in_vain(&r) ? CTL_DEGRADED : CTL_OK;
 }
 

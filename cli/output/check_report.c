@@ -41,9 +41,10 @@ enum ctl_exit report_end(struct report *r)
 	static const enum ctl_exit code[] = {
 		[REPORT_NOTICE] = CTL_OK, [REPORT_WARNING] = CTL_DEGRADED, [REPORT_ERROR] = CTL_FAILED,
 	};
-	enum ctl_exit printed = r->json ? PRINT_JSON(check_result, &r->result) : CTL_OK;
 
-	return MAX(printed, code[r->worst]);
+	if (r->json)
+		PRINT_JSON(check_result, &r->result);
+	return code[r->worst];
 }
 
 /* What is a warning for the cluster can be an error for a server of this machine, in the same words. */

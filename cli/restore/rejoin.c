@@ -359,9 +359,8 @@ static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 	if (is_no_member(c) && (token ? show_token(j) : start_restored(j) && use_own_authority(j)) &&
 	    ask_cluster(j) && rejoin_machine(j))
 		code = j->unfinished ? CTL_DEGRADED : CTL_OK;
-	if (code != CTL_FAILED && c->json &&
-	    PRINT_JSON(change_reply, &(struct change_reply){.changed = j->changed}) != CTL_OK)
-		code = CTL_FAILED;
+	if (code != CTL_FAILED && c->json)
+		PRINT_JSON(change_reply, &(struct change_reply){.changed = j->changed});
 	else if (code == CTL_OK && !c->json && !j->changed)
 		puts("no server of this configuration needs anything");
 	free(path);

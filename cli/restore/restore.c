@@ -299,8 +299,7 @@ static enum ctl_exit say_done(const struct run *r)
 	summary.tls = r->ring.has_ca_key;
 	if (r->confirm)
 		summary.report = arena_printf(ctl_arena(), "%s/" RESTORE_REPORT, r->folder);
-	if (PRINT_JSON(restore_summary, &summary) != CTL_OK)
-		return CTL_FAILED;
+	PRINT_JSON(restore_summary, &summary);
 	return r->confirm ? CTL_OK : CTL_DEGRADED;
 }
 

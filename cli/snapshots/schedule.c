@@ -293,7 +293,7 @@ static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 	}
 	good = good && end_local_timer(p);
 	if (good && c->json)
-		good = PRINT_JSON(schedule_listing, &ended) == CTL_OK;
+		PRINT_JSON(schedule_listing, &ended);
 	else if (good)
 		printf("%s %s\n", shown(p->given, NULL), ended.schedules.n == 0 ? "had no such schedule"
 		       : "no longer has that schedule; its snapshots stay until you delete them");

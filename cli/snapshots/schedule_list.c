@@ -171,7 +171,7 @@ static enum ctl_exit list_below(const struct ctl *c, struct text_list places)
 		good &= add_below(place, &seen, &all.schedules);
 	tdestroy(seen, mem_free);
 	if (good && c->json)
-		good = PRINT_JSON(schedule_listing, &all) == CTL_OK;
+		PRINT_JSON(schedule_listing, &all);
 	else if (!c->json && (good || all.schedules.n > 0))
 		print(&all.schedules);
 	return good ? CTL_OK : CTL_FAILED;

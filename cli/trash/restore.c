@@ -124,18 +124,16 @@ static void print(const struct trash_restore_result *r, size_t others)
 
 static enum ctl_exit report(const struct ctl *c, const struct trash_restore_result *r, size_t others)
 {
-	enum ctl_exit code = c->json ? PRINT_JSON(trash_restore_result, r) : CTL_OK;
-
-	if (!c->json)
+	if (c->json)
+		PRINT_JSON(trash_restore_result, r);
+	else
 		print(r, others);
 	FOR_EACH_IN(one, &r->refused)
 		fail("%s is not restored: %s", c->json ? ctl_shown(one->entry.path) : one->entry.path,
 		     why_text(trash_outcome_named(one->why)));
 	if (r->left_below > 0)
 		fail("what was in it stays in the trash too (entries: %" PRIu64 ")", r->left_below);
-	if (code == CTL_OK && r->refused.n > 0)
-		code = r->restored.n > 0 ? CTL_DEGRADED : CTL_FAILED;
-	return code;
+	return r->refused.n == 0 ? CTL_OK : r->restored.n > 0 ? CTL_DEGRADED : CTL_FAILED;
 }
 
 static enum ctl_exit say_none(const char *given, const struct trash_page *all, uint64_t id)
