@@ -96,7 +96,7 @@ SCHEMA(status_problem, STATUS_PROBLEM_FIELDS);
 	X(NUMBERS, servers, DOC("a set of core servers that confirms commits by intent logs")) \
 	X(NUMBER, in_use, DOC("files whose writer is heard")) \
 	X(NUMBER, unrecovered) \
-	X(PATH, path, DOC("of one of their groups"))
+	X(PATH, path, DEFAULTED, DOC("of one of their groups"))
 SCHEMA(status_home, STATUS_HOME_FIELDS);
 
 #define WAITING_GROUP_FIELDS(X) X(PATH, path) X(NUMBER, ino) X(TEXT, home)

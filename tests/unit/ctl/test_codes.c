@@ -177,3 +177,12 @@ Test(codes, file_recover_tells_whether_it_waits)
 	ends_with(CTL_OK, &command_file_recover, false);
 	ends_with(CTL_FAILED, &command_file_recover, true);
 }
+
+Test(codes, a_leader_of_0_3_0_names_no_path_of_a_home)
+{
+	static const char text[] = "{\"servers\": [18, 19], \"in_use\": 1, \"unrecovered\": 0}";
+	struct status_home home;
+
+	cr_assert(FROM_JSON_TEXT(status_home, ctl_arena(), text, strlen(text), &home));
+	cr_assert_str_empty(home.path);
+}
