@@ -317,6 +317,15 @@ static void tell_failed(const struct core *c)
 		log_error("core.disk", "out of service: %s", store_why(c->store));
 }
 
+/* A store also fails at the bound of its index, and then the disk is not to blame. */
+static void report_failed(struct core *c)
+{
+	if (disk_uring_has_failed(c->disk, DISK_DATA))
+		server_report_failed_disk(&c->server, core_directory(c, DISK_DATA));
+	else if (disk_uring_has_failed(c->disk, DISK_MAIN) || store_error(c->store) == -EIO)
+		server_report_failed_disk(&c->server, core_directory(c, DISK_MAIN));
+}
+
 nsec_t core_tick(struct server *s, nsec_t now)
 {
 	struct core *c = (struct core *)s;
@@ -345,7 +354,9 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	due = MIN(due, replica_tick(c->replica, now));
 	if (replica_disk_failed(c->replica) || store_failed(c->store)) {
 		tell_failed(c);
-		server_say_rebuild(s);
+		report_failed(c);
+		if (store_error(c->store) != -EFBIG)
+			server_say_rebuild(s);
 		server_stop(s, EXIT_FAILED);
 		return now;
 	}

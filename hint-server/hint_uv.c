@@ -348,7 +348,9 @@ static void say_role(struct hint_server *h)
 			log_info("hint.follows", "follows hint server %" PRIu32 " in term %" PRIu64,
 			         now.leader_id, now.term);
 		else
-			log_info("hint.alone", "knows no leader, term %" PRIu64, now.term);
+			log_info("hint.alone", "knows no leader, term %" PRIu64 "; if that lasts, start the "
+			         "missing hint servers or repair their links: %u of %u votes must reach each "
+			         "other", now.term, now.voters / 2 + 1, now.voters);
 	}
 	if (now.unproven && !h->said.unproven)
 		log_info("hint.new", "its directory is new: it does not vote before it has met all others in a "

@@ -3,14 +3,13 @@
 #include "cli/host/hardware.h"
 #include "cli/host/system.h"
 #include "cli/network/network.h"
+#include "cli/rpc/own_machine.h"
 
 #include "common/base/mem.h"
 #include "common/disk/file_system.h"
 
 #include <fcntl.h>
-#include <netdb.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* Warns about the first votes before the cluster is formatted with them. */
@@ -80,24 +79,6 @@ static void check_places(struct report *r, const struct config *c, const char *n
 			report_say(r, REPORT_ERROR, "%s keeps its data in %s, where %s %u does", name,
 			           shared_directory(c, o), config_kind_name(o->kind), o->id);
 	}
-}
-
-/* Nothing is sent: only a machine's own addresses can be bound. */
-static bool is_here(const char *address)
-{
-	struct addrinfo numeric = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM}, *a;
-	bool here = true;
-	int fd;
-
-	if (getaddrinfo(address, NULL, &numeric, &a) != 0)
-		return true;
-	fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd >= 0) {
-		here = bind(fd, a->ai_addr, a->ai_addrlen) == 0 || errno != EADDRNOTAVAIL;
-		close(fd);
-	}
-	freeaddrinfo(a);
-	return here;
 }
 
 /* By O_PATH, since what looks into a mount may hang. */
@@ -205,7 +186,7 @@ static void check_page(struct report *r, const struct config *c, const char *pat
 static void check_machine(struct report *r, const struct config *machine, const char *path)
 {
 	struct config *all = mem_new(machine->servers * sizeof(*all));
-	bool for_this = machine->address[0] == '\0' || is_here(machine->address);
+	bool for_this = machine->address[0] == '\0' || own_machine_has_address(machine->address);
 	char why[512], file[CONFIG_PATH_MAX];
 	unsigned n = 0;
 

@@ -5,6 +5,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/drill.h"
 #include "cli/commands/durability.h"
+#include "cli/rpc/own_machine.h"
 #include "cli/trash/trash.h"
 
 #include <stdio.h>
@@ -285,6 +286,7 @@ static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 	if (status->has.project)
 		return member_status(c, status);
 	ctl_complete_problems(c, status);
+	own_machine_explain(c, status);
 	ctl_add_bad_pages(c, status, 0);
 	healthy = status->healthy;
 	ctl_add_releases(c, status);

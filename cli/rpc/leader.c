@@ -1,5 +1,6 @@
 #include "cli/rpc/private.h"
 
+#include "cli/rpc/own_machine.h"
 #include "common/base/clock.h"
 
 #include <stdio.h>
@@ -77,6 +78,8 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	if (all_refuse(outcome, config->hints) &&
 	    (outcome[0].reason == HELLO_NO_RELEASE || ask_blames_cert(outcome[0].reason)))
 		return; /* they run, and have said what to do */
+	if (own_machine_say_lost_address(c))
+		return;
 	if (votes > 2 && any_unreachable(outcome, config->hints))
 		fputs("if only this machine or its site is cut off, the others go on: ask there first\n",
 		      stderr);

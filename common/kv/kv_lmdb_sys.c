@@ -248,7 +248,7 @@ static int watch_mapping(const struct kv_lmdb *l)
 
 	snprintf(unreadable, sizeof(unreadable),
 	         "distcloud: a page of the index in %s cannot be read: replace "
-	         "the disk. If other servers have its data, format the directory anew under the same id; "
+	         "the disk. If other servers have its data, see how-to/replace-a-disk.md; "
 	         "otherwise see how-to/restore.md in the manual\n",
 	         l->path);
 	return sigaction(SIGBUS, &action, NULL) < 0 ? -errno : 0;

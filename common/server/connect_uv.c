@@ -173,10 +173,15 @@ static void on_recv(void *ctx, const struct msg *m)
 			server_wake(s);
 		}
 	}
+	const bool was_outvoted = session_outvoted(s->session);
+
 	if (!session_recv(s->session, m)) {
 		s->ops->recv(s, m);
 		return;
 	}
+	if (!was_outvoted && session_outvoted(s->session))
+		log_warn("session.link_cut", "not serving: the link to the other site was cut, and that site "
+		         "goes on. Repair the link, and this server returns by itself");
 	say_wrong_catalog(s);
 	if (s->ops->session_heard)
 		s->ops->session_heard(s);
@@ -414,6 +419,8 @@ void server_stop_net(struct server *s, void (*done)(struct server *s))
 {
 	s->net_stopping = true;
 	s->net_gone = done;
+	if (s->net_stops_at)
+		return; /* server_report_tick() calls again */
 	if (s->net)
 		net_stop(s->net, on_net_gone);
 	else

@@ -8,7 +8,7 @@
 
 #define WORD_BYTES (CONFIG_PATH_MAX + 64)
 
-/* The commands that format and certify it, as this server was configured. mem_free() it. */
+/* The commands that renew its directory. disk replace takes only core servers of [machine]. mem_free() it. */
 static char *format_steps(const struct server *s)
 {
 	const struct config *c = &s->config;
@@ -22,6 +22,10 @@ static char *format_steps(const struct server *s)
 		which = here->name;
 		if (strcmp(s->config_path, MACHINE_FILE) != 0)
 			snprintf(command, sizeof(command), "distcloud --config %s", s->config_path);
+		if (c->kind == SERVER_CORE)
+			return mem_printf("move all files out of %s%s%s or mount a new disk there, and run %s "
+			                  "disk replace %" PRIu32, s->dir.path, two ? " and " : "",
+			                  c->data_directory, command, c->id);
 	}
 	return mem_printf(
 		"move all files out of %s%s%s or mount a new disk there, run %s format %s, with TLS also %s "

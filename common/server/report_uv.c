@@ -3,8 +3,11 @@
 
 #include <stdio.h>
 
+#include "common/base/clock.h"
 #include "common/base/program.h"
 #include "common/base/text.h"
+
+#define LAST_REPORT_WITHIN (20 * NSEC_MSEC) /* peers notice the failure that much later */
 
 static void fill_process(struct figures *f)
 {
@@ -28,6 +31,8 @@ static void fill_details(const struct server *s, struct report_details *d)
 	FOR_EACH_HINT(&s->hints.list, e)
 		if (!d->unreached_hint && e->id != s->config.id && !net_is_up(s->net, e->id))
 			d->unreached_hint = e->id;
+	if (s->failed_disk)
+		report_path(d->failed_disk, s->failed_disk, 0);
 	server_keys_report(s, &d->keys);
 }
 
@@ -81,10 +86,26 @@ void server_report_init(struct server *s)
 	                                .ctx = s, .self = s->config.id, .started = s->started};
 }
 
+void server_report_failed_disk(struct server *s, const char *directory)
+{
+	if (!s->net || s->env.levels.cluster < LEVEL_FAILED_DISK)
+		return;
+	s->failed_disk = directory;
+	s->reporter.due = 0;
+	reporter_tick(&s->reporter, clock_boottime());
+	s->net_stops_at = clock_boottime() + LAST_REPORT_WITHIN;
+}
+
 nsec_t server_report_tick(struct server *s, nsec_t now)
 {
 	bool valid;
 
+	if (s->net_stops_at && s->net_stopping) {
+		if (now < s->net_stops_at)
+			return s->net_stops_at;
+		s->net_stops_at = 0;
+		server_stop_net(s, s->net_gone);
+	}
 	if (!s->net || s->stopping)
 		return NSEC_NEVER;
 	valid = s->session && session_valid_until(s->session) > now;

@@ -165,6 +165,8 @@ struct server {
 	void (*net_gone)(struct server *s);
 	struct loop_stats loop_stats;
 	struct reporter reporter;
+	const char *failed_disk; /* the directory that its last report names, or NULL */
+	nsec_t net_stops_at;     /* not 0: the connections stay until then, so that this report gets out */
 	bool session_was_valid;          /* at the last tick */
 	uint64_t fencings;               /* how often that has ended */
 	struct polling polling;
@@ -218,6 +220,8 @@ void server_probes_close(struct server *s);
 /* --- report_uv.c --- */
 void server_report_init(struct server *s);
 nsec_t server_report_tick(struct server *s, nsec_t now);
+/* Tells the hint servers why this server ends. Call server_stop() next. */
+void server_report_failed_disk(struct server *s, const char *directory);
 
 /* --- keys_uv.c --- */
 MUST_CHECK int server_keys_open(struct server *s, char *why, size_t why_size); /* from server_start_net() */

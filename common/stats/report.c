@@ -142,6 +142,8 @@ void code_server_report(struct coder *c, struct server_report *r)
 	if (c->writes ? r->figures.disk != 0 : c->in.left > 0) {
 		code_number(c, &r->figures.disk);
 		code_scrub(c, &r->figures.scrub);
+		if (c->writes ? r->details.failed_disk[0] != 0 : c->in.left > 0)
+			CODE_TEXT(c, r->details.failed_disk);
 	}
 }
 

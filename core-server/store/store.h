@@ -272,6 +272,7 @@ bool store_read_progresses(const struct store *s, const struct store_read *r);
 /* --- space --- */
 /* For good, whatever failed: nothing can be promised any more. */
 bool store_failed(const struct store *s);
+int store_error(const struct store *s); /* the negative errno by which it has failed, or 0 */
 /* The file system refuses even overwrites. Reads go on, changes wait until there is room, and nothing is
  * promised. store_tick() tries again. */
 bool store_starved(const struct store *s);

@@ -248,6 +248,8 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		health_judge_notify(h, status);
 	}
 	problems_merge(status);
-	if (h->started)
+	if (h->started) {
+		health_explain(h, status);
 		health_judge_drills(h, status);
+	}
 }

@@ -50,6 +50,9 @@ void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
 /* Comes after the problems of files. */
 void health_judge_trash(struct hint *h, struct cluster_status *status, project_t project, unsigned files_max);
 
+/* --- health_causes.c --- */
+void health_explain(struct hint *h, struct cluster_status *status); /* after problems_merge() */
+
 /* --- health_drill.c --- */
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
 void health_judge_drills(struct hint *h, struct cluster_status *status);

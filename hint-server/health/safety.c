@@ -192,11 +192,35 @@ static void add_narrow_projects(struct hint *h, struct cluster_status *status, u
 	status->has.narrow_projects = true;
 }
 
+/* Copies serve nobody without a majority of the votes. Returns what has to follow the shape's promise. */
+static const char *votes_caveat(struct hint *h, struct map_safety n, struct arena *a)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const char *needed = NULL;
+	unsigned votes = 0;
+
+	FOR_EACH_VOTER(h, v)
+		votes += v->vote;
+	if (votes == 1)
+		return ". One machine has the only vote: while it is down nothing is served, and with its "
+		       "catalog all names are lost";
+	for (const struct map_site *s = map->site; n.sites > 1 && s < map->site + map->sites; s++) {
+		unsigned others = 0;
+
+		FOR_EACH_VOTER(h, v)
+			others += v->vote && hint_voter_site(h, v) != s->id;
+		if (others <= votes / 2)
+			needed = needed ? arena_printf(a, "%s or %s", needed, s->name) : s->name;
+	}
+	return needed ? arena_printf(a, ". Without %s too few votes are left, and nothing is served", needed)
+	              : "";
+}
+
 /* What the next failure costs is less than the shape promises while anything is amiss with the data. */
-static char *sum_up(struct hint *h, struct map_safety n, const struct status_problem_list *problems)
+static char *sum_up(struct hint *h, struct map_safety n, const struct status_problem_list *problems,
+                    const char *caveat)
 {
 	const char *shape = describe_now(h, n), *first = NULL;
-	unsigned votes = 0;
 
 	FOR_EACH_IN(p, problems) {
 		if (*p->site)
@@ -204,25 +228,23 @@ static char *sum_up(struct hint *h, struct map_safety n, const struct status_pro
 		if (!first && (p->about == ABOUT_DATA || p->about == ABOUT_PLACEMENT))
 			first = p->text;
 	}
-	FOR_EACH_VOTER(h, v)
-		votes += v->vote;
 	return mem_printf("%s%s%s%s%s", shape, health_local_exception(h, 0),
-	                  first ? ". At present it is less: " : "", first ? first : "",
-	                  votes == 1 ? ". One machine has the only vote: while it is down nothing is served, "
-	                               "and with its catalog all names are lost" : "");
+	                  first ? ". At present it is less: " : "", first ? first : "", caveat);
 }
 
 void safety_judge(struct hint *h, struct cluster_status *status)
 {
 	const struct map_safety n = map_safety(catalog_map(h->catalog));
+	const char *caveat = votes_caveat(h, n, status->arena);
 	char *text;
 
 	FIELD_SET(status, files_alone, judge_sites_alone(h, status));
 	judge_link_checks(h, status);
 	judge_growth(h, status);
 	if (n.sites == 1 || n.sites == 2)
-		PROBLEM_ADD(status, FEW_SITES, .detail = describe_now(h, n));
-	text = sum_up(h, n, &status->problems);
+		PROBLEM_ADD(status, FEW_SITES,
+		            .detail = arena_printf(status->arena, "%s%s", describe_now(h, n), caveat));
+	text = sum_up(h, n, &status->problems, caveat);
 	STATUS_SET_TEXT(status, status, safety, text);
 	mem_free(text);
 	add_narrow_projects(h, status, n.sites);

@@ -309,7 +309,7 @@ static void take_server(struct monitor *m, server_id_t id, const struct server_r
 	if (!s)
 		return;
 	same_process = s->heard && f->boot == s->shown.figures.boot;
-	if (same_process && f->up_ms <= s->shown.figures.up_ms)
+	if (same_process && f->up_ms <= s->shown.figures.up_ms && !r->details.failed_disk[0])
 		return;
 	if (s->shown.site == NO_SITE)
 		s->shown.site = site_index(m, f->site);

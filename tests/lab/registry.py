@@ -311,6 +311,7 @@ TESTS = [
             lock="package"),
     *script("install/join_project.py", full("join_project", 15, megabytes=600), needs="loop"),
     *script("install/remedies.py",
+            quick("remedies_causes", 15, "disks", words="causes", needs="loop"),
             full("remedies_alone", 50, words="alone", megabytes=600),
             full("remedies_three", 50, words="three")),
     *script("install/slips.py", quick("slips", 10, "disks"), needs="loop"),

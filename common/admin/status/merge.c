@@ -1,4 +1,5 @@
-/* A dead machine or site is one problem, however many servers it has. */
+/* A dead machine or site is one problem, however many servers it has. A known cause is added to it. */
+#include "common/admin/status/causes.h"
 #include "common/admin/status/problems.h"
 
 #define NAMED_MAX 8 /* servers or machines in one text */
@@ -112,4 +113,64 @@ void problems_merge(struct cluster_status *status)
 			merge(status, i, machine);
 	}
 	problems_sum_up(status);
+}
+
+/* --- causes --- */
+
+#define SINCE ", since "
+
+static bool stands_for(const struct status_problem *check, const struct status_server *s)
+{
+	return strcmp(check->culprit, check->code == PROBLEM_SITE_DOWN ? s->site : s->host) == 0;
+}
+
+/* One failed disk does not explain the silence of the other servers. */
+static struct down_cause merged_cause(struct cluster_status *status, const struct status_problem *check,
+                                      down_cause_fn *find, void *ctx)
+{
+	struct down_cause cause = {0};
+	bool all_known = true;
+
+	FOR_EACH_IN(p, &status->problems) {
+		const struct status_server *s = server_down(status, p);
+
+		if (!s || !stands_for(check, s))
+			continue;
+		cause = find(ctx, status, s);
+		if (cause.remedy && cause.whole_machine)
+			return cause;
+		all_known &= cause.remedy != NULL;
+	}
+	return all_known ? cause : (struct down_cause){0};
+}
+
+/* True if its text has changed. A remedy without a cause does not replace one for the leader's cause. */
+static bool explain(struct cluster_status *status, struct status_problem *p, down_cause_fn *find, void *ctx)
+{
+	const struct status_server *s = server_down(status, p);
+	struct down_cause cause = {0};
+
+	if (s && p->code != PROBLEM_CORE_DOWN_DRAINING)
+		cause = find(ctx, status, s);
+	else if (p->code == PROBLEM_SITE_DOWN || p->code == PROBLEM_MACHINE_DOWN)
+		cause = merged_cause(status, p, find, ctx);
+	if (!cause.remedy || p->drill || (!cause.text && (s || strstr(p->text, SINCE))))
+		return false;
+	p->remedy = cause.remedy;
+	if (cause.text)
+		p->text = arena_printf(status->arena, "%s" SINCE "%s", p->text,
+		                       status_keep(status, cause.text));
+	return cause.text != NULL;
+}
+
+void problems_explain(struct cluster_status *status, down_cause_fn *find, void *ctx)
+{
+	bool changed = false;
+
+	FOR_EACH_IN(p, &status->problems)
+		explain(status, p, find, ctx);
+	FOR_EACH_IN(check, &status->checks)
+		changed |= explain(status, check, find, ctx);
+	if (changed)
+		problems_sum_up(status);
 }

@@ -39,6 +39,11 @@ bool store_failed(const struct store *s)
 	return s->failed != 0;
 }
 
+int store_error(const struct store *s)
+{
+	return s->failed;
+}
+
 bool store_uncounted(const struct store *s)
 {
 	return s->early.told && !s->serving;

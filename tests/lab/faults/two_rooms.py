@@ -84,6 +84,15 @@ def check_alone(cluster, survivor):
             raise Failure(f"ok-to-stop {server}: {answer.stdout}{answer.stderr}")
 
 
+def check_remedy(cluster, survivor):
+    """The other room runs, so nothing of it is to be removed."""
+    def explained():
+        said = ask(cluster, survivor, "status").stdout
+        return ", since the link was cut: repair the link" in said and said
+    if "gone for good" in (said := wait_for("status to blame the link", explained, 20, 0.3)):
+        raise Failure(said)
+
+
 def one_round(cluster, name, number):
     """Returns the longest wait of a writer in a room that goes on."""
     lost, words = FAULTS[name]
@@ -109,6 +118,8 @@ def one_round(cluster, name, number):
         wait_for(f"all files in {room} to go on", goes_on(loads[ROOMS.index(room)], 1), 20)
     if len(left) == 1:
         check_alone(cluster, left[0])
+    if not lost and not ROUNDS:
+        check_remedy(cluster, left[0])
     for room in ROOMS:
         if room in left or not lost:
             wait_for(f"quorate in {room}", lambda r=room: quorate(cluster, r) == (0 if r in left else 1), 20, 0.2)

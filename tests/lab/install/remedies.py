@@ -2,6 +2,7 @@
 """Files of servers are damaged, and each remedy is taken from the server's log and carried out as it is written.
 
 usage: remedies.py BINDIR DIRECTORY alone | three     the machines of the cluster
+       remedies.py BINDIR DIRECTORY causes            a failed disk, a changed address and a single vote in the status
 """
 
 import os
@@ -16,6 +17,7 @@ from cluster import wait_for
 
 HINT, CORE, ACCESS = "/var/lib/distcloud/hint", "/srv/distcloud", "/var/lib/distcloud/access"
 ISSUE = r"distcloud cert issue \d+"
+SHUT_DOWN = "0x8004587d, bytes([2, 0, 0, 0])"     # EXT4_IOC_SHUTDOWN, without a flush
 GARBLE = "head -c 8192 /dev/urandom | dd of={} conv=notrunc status=none"
 
 
@@ -117,6 +119,37 @@ def rebuild(host, name, damage):
     return sections
 
 
+def causes(cities):
+    """status has the remedy for what is known, under the usual codes."""
+    first, second = cities.installed("st1", "192.0.2.10"), cities.installed("st2", "192.0.2.11")
+    first.run("distcloud bootstrap")
+    second.run(f"mkdir -p {CORE}; mkfs.ext4 -qF /srv/disk 1G; mount -o loop /srv/disk {CORE}")
+    second.run(f"distcloud join {first.invite()} --site far")
+
+    def told(host, code, words):
+        return wait_for(f"{code} with '{words}'", lambda: next((
+            c for c in host.json("status").get("checks", ()) if c["code"] == code and words in c["text"]), None), 60, 0.3)
+
+    told(first, "few-sites", "One machine has the only vote")
+    first.healthy(6)
+    second.run(f"python3 -c \"import fcntl, os; fcntl.ioctl(os.open('{CORE}', 0), {SHUT_DOWN})\"")
+    first.run("timeout 1 dd if=/dev/urandom of=/datastore/new count=1 conv=fsync >/dev/null 2>&1 &")
+    remedy = told(first, "core-down", f"its disk under {CORE} has failed")["remedy"]
+    log = second.run("cat /var/log/distcloud/core.log")
+    expect(all("distcloud disk replace 21" in t and "distcloud format" not in t for t in (remedy, log)), remedy + log)
+
+    stop(second, "access")
+    second.stop("hint", "KILL")     # otherwise it would wait for the writer
+    expect("machine remove" in told(first, "site-down", "far")["remedy"], "a silent machine may be gone")
+    expect("machine remove" not in told(second, "site-down", "far")["remedy"], "a running machine is to be removed")
+    for host in second, first:
+        host.run(f"sed -i 's/{host.address}/192.0.2.99/' /etc/distcloud/distcloud.conf")
+    lost = "192.0.2.99 is not an address of this machine"
+    expect("correct the address" in told(second, "site-down", lost)["remedy"], "no remedy for the address")
+    first.stop("hint", "KILL")
+    first.says("distcloud --timeout 1s status", lost, well=FAILED)
+
+
 def three(cities):
     first, *others = [cities.installed(f"st{n}", f"192.0.2.1{n}") for n in range(3)]
     first.run("distcloud bootstrap")
@@ -143,9 +176,12 @@ def three(cities):
     works(first, 7)
 
     expect(rebuild(first, "hint", GARBLE.format(f"{HINT}/votes.log")), "the machine of the bootstrap needs sections")
-    rebuild(others[0], "core", f"truncate -s 4096 {CORE}/data")
+    works(first, 7)
+    said = damaged(others[0], "core", f"truncate -s 4096 {CORE}/data",
+                   r"server.rebuild: .*move all files out of (\S+) .* run (distcloud disk replace \d+)")
+    others[0].run(f"rm -r {said[1]}/*; {said[2]} --yes")
     works(first, 7)
 
 
 if __name__ == "__main__":
-    sys.exit(world.main({"alone": alone, "three": three}[sys.argv[3]]))
+    sys.exit(world.main({"alone": alone, "three": three, "causes": causes}[sys.argv[3]]))

@@ -115,6 +115,7 @@ def data_disk_faults(cluster, core, disk, file):
     disk.fail()
     logged(f"the data disk, under {data}, has failed")
     core.wait_gone()
+    wait_problem(cluster, core, "core-down", f"its disk under {data} has failed")
     print("the data disk was named when it was full, hung and failed", flush=True)
 
 

@@ -184,6 +184,8 @@ static void room_without_hint(struct cluster *c)
 	replace_hint(c, cluster_spare_id(c, 1), cluster_spare_id(c, 5));
 	stage_wait(c, 15 * NSEC_SEC);
 	stage_expect(c, *health_problem(c, "site1 goes on"), "the verdict stays while the link is cut");
+	stage_expect(c, status_has(c, ", since the link was cut") && !status_has(c, "gone for good"),
+	             "status does not advise removing what runs");
 	shapes_cut_link(c, 1, 2, false);
 	await_health(c);
 	stage_expect(c, status_has(c, "site2 has no hint server"), "status warns of the next cut");
@@ -212,6 +214,7 @@ void scenario_rooms_votes(struct cluster *c)
 	voting_wish(c, cluster_spare_id(c, 2), HINT_GOAL_VOTE);
 	votes_change(c, "the witness votes again");
 	stage_expect(c, !status_has(c, "the only vote"), "and not any more");
+	stage_expect(c, status_has(c, "too few votes are left"), "but both votes are needed");
 	room_without_hint(c);
 	stage_end(c);
 }

@@ -1,0 +1,45 @@
+/* What the leader knows of why a server is down. */
+#include "common/admin/status/causes.h"
+#include "hint-server/health/health.h"
+
+/* The site that lost the verdict gets no sessions although it runs. Before the verdict, the witness tells. */
+static bool is_cut_off(struct hint *h, const char *site)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+	uint16_t two[2];
+
+	if (!catalog_two_sites(h->catalog, two))
+		return false;
+	for (unsigned i = 0; i < 2; i++)
+		if (strcmp(hint_site_name(h, two[i]), site) == 0)
+			return verdict ? verdict != two[i] : links_cut(h, two) && links_deaf(h, two[i]);
+	return false;
+}
+
+static struct down_cause find_cause(void *ctx, struct cluster_status *status, const struct status_server *s)
+{
+	struct down_cause cause = {0};
+	struct hint *h = ctx;
+	struct hint_report r;
+
+	if (s->kind == SERVER_CORE && report_of(h, s->id, &r) && r.details->failed_disk[0]) {
+		cause.text =
+			arena_printf(status->arena, "its disk under %s has failed", r.details->failed_disk);
+		cause.remedy = arena_printf(
+			status->arena,
+			"mount a new disk there, and run distcloud disk replace %u on its machine; "
+			"if the disk was only unplugged or full, put that right and start the server",
+			s->id);
+	} else if (is_cut_off(h, s->site)) {
+		cause.text = "the link was cut";
+		cause.remedy = "repair the link, and it returns by itself; only if that site was destroyed "
+			       "after the cut, see how-to/site-is-gone.md";
+		cause.whole_machine = true;
+	}
+	return cause;
+}
+
+void health_explain(struct hint *h, struct cluster_status *status)
+{
+	problems_explain(status, find_cause, h);
+}
