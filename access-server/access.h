@@ -118,7 +118,7 @@ void access_stop_step(struct access *a, nsec_t now);
 void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */
-#define ACCESS_VERBS 6
+#define ACCESS_VERBS 7
 extern const struct admin_handler access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, struct arena *arena, struct server_stats *out);
 

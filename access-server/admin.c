@@ -82,6 +82,20 @@ static bool run_file(struct admin_call *call, const struct access_file_request *
 	return true;
 }
 
+static bool run_held_sizes(struct admin_call *call, const struct held_sizes_request *in, struct held_sizes *out)
+{
+	struct access *a = call->ctx;
+	struct vol_file_stats f;
+
+	if (in->inos.n > HELD_SIZES_MAX)
+		return admin_reject(call, STATUS_INVALID, "ask for at most %u files at once", HELD_SIZES_MAX);
+	for (size_t i = 0; i < in->inos.n; i++)
+		if (project_sees(call->asker, in->inos.at[i]) && vol_get_held(a->volume, in->inos.at[i], &f))
+			LIST_NEW(call->arena, &out->files, .ino = in->inos.at[i], .size = f.size,
+			         .own_bytes = f.pages * PAGE_BYTES, .snapshot_bytes = f.retained * PAGE_BYTES);
+	return true;
+}
+
 /* 0 if that front end is not enabled. */
 static uint64_t connections_of(const struct access *a, const char *front_end)
 {
@@ -135,4 +149,5 @@ const struct admin_handler access_verbs[ACCESS_VERBS] = {
 	ADMIN_HANDLER(open_files, run_open_files),
 	ADMIN_HANDLER(local_files, access_run_local_files),
 	ADMIN_HANDLER(invalidate, run_invalidate),
+	ADMIN_HANDLER(held_sizes, run_held_sizes),
 };

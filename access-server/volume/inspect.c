@@ -40,7 +40,9 @@ bool vol_get_held(struct volume *v, uint64_t ino, struct vol_file_stats *out)
 	if (!f || f->lease.mode != LEASE_EXCLUSIVE || !vol_session_valid(v) || f->lease.phase == PHASE_ASK ||
 	    f->lease.phase == PHASE_RECOVER || f->lease.phase == PHASE_RECLAIM)
 		return false;
-	*out = (struct vol_file_stats){f->lease.epoch, f->inode.current.size, f->inode.current.mtime, 0};
+	*out = (struct vol_file_stats){.epoch = f->lease.epoch, .size = f->inode.current.size,
+	                               .mtime = f->inode.current.mtime, .pages = f->blocks.pages,
+	                               .retained = file_retained(f)};
 	return true;
 }
 

@@ -141,6 +141,7 @@ uint64_t vol_promised(const struct volume *v, server_id_t core);
 
 struct vol_file_stats {
 	uint64_t epoch, size, mtime;
+	uint64_t pages, retained;   /* its own, and those that only its snapshots and clones see */
 	uint64_t unflushed_bytes;   /* not on two replicas yet, including times and trims */
 };
 /* The last time that a file was lost here: another server took its lease or locks, and unwritten data was

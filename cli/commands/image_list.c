@@ -5,6 +5,7 @@
 #include "cli/rpc/machines.h"
 
 #include "common/admin/verbs/images.h"
+#include "common/admin/verbs/server_files.h"
 #include "common/base/mem.h"
 
 #include <stdio.h>
@@ -162,6 +163,60 @@ static void add_sums(struct image_listing *list)
 	}
 }
 
+/* --- files whose lease an access server has --- */
+
+static int by_holder(const void *one, const void *other)
+{
+	const struct image_row *a = one, *b = other;
+	const int order = compare(a->holder.server, b->holder.server);
+
+	return order ? order : by_inode(a, b);
+}
+
+/* The `n` rows have the same holder. False: it does not answer, or the upgrade is not finished. */
+static bool ask_holder(struct ctl *c, struct image_row *const *rows, size_t n)
+{
+	struct held_sizes_request request = {0};
+	struct held_sizes reply;
+
+	for (size_t i = 0; i < n; i++)
+		numbers_append(ctl_arena(), &request.inos, rows[i]->ino);
+	if (!CALL_RELAYED(c, rows[0]->holder.server, held_sizes, &request, &reply))
+		return false;
+	for (size_t i = 0, k = 0; i < n && k < reply.files.n; i++) {
+		const struct held_size *now = reply.files.at[k];
+
+		if (now->ino != rows[i]->ino)
+			continue;
+		rows[i]->size = now->size;
+		rows[i]->own_bytes = now->own_bytes;
+		rows[i]->snapshot_bytes = now->snapshot_bytes;
+		rows[i]->may_be_old = false;
+		k++;
+	}
+	return true;
+}
+
+/* The catalog may learn a size only when the lease returns, which can be long after the file was closed. */
+static void update_from_holders(struct ctl *c, const struct image_row_list *rows)
+{
+	struct image_row_list leased = {0};
+	server_id_t silent = 0;
+
+	FOR_EACH_IN(row, rows)
+		if (row->holder.up && row->state != IMAGE_DELETED)
+			LIST_APPEND(ctl_arena(), &leased, row);
+	list_sort(&leased, by_holder);
+	for (size_t first = 0, end = 0; first < leased.n; first = end) {
+		const server_id_t holder = leased.at[first]->holder.server;
+
+		while (end < MIN(leased.n, first + HELD_SIZES_MAX) && leased.at[end]->holder.server == holder)
+			end++;
+		if (holder != silent && !ask_holder(c, leased.at + first, end - first))
+			silent = holder;
+	}
+}
+
 /* --- for people --- */
 
 static const char *cell_own(const void *row)
@@ -244,7 +299,7 @@ static void print_list(const struct image_listing *list)
 	printf("\ntogether %s, and %s more for snapshots and clones\n", ctl_size_text(list->own_bytes),
 	       ctl_size_text(list->snapshot_bytes));
 	if (old)
-		puts("* its host may have written more since its last close or snapshot");
+		puts("* its host has not told its present size, and may have written more");
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -256,6 +311,7 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 
 	if (!ask_all(c, given, &list.images, &too_long) || !choose(c, &list.images))
 		return CTL_FAILED;
+	update_from_holders(c, &list.images);
 	add_sums(&list);
 	list_sort(&list.images, order && strcmp(order, "space") == 0 ? by_space : by_path);
 	if (c->json)
@@ -282,8 +338,8 @@ static const char help[] =
 	"and what its snapshots hold, its durability and schedules, the machine that wrote it last, whether\n"
 	"that still holds it, and a clone's origin. The trash and deleted templates have rows too.\n"
 	"--machine and --site choose by the last writer, also if that is dead.\n\n"
-	"It asks only the catalog, so it disturbs no guest. That has the figures of a file in use as of its\n"
-	"last close or snapshot. DIR as the PATH of file show.\n";
+	"It recalls no lease, so it disturbs no guest. A * marks older figures, of a file whose host does\n"
+	"not tell the present ones. DIR as the PATH of file show.\n";
 
 const struct command command_image_list = {
 	.words = "image list",

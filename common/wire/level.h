@@ -71,6 +71,7 @@
 /* 0.5.0 */
 #define LEVEL_DATA_DIRECTORY 29 /* a core server keeps its data apart from its journal and index */
 #define LEVEL_FAILED_DISK 29    /* a core server's last report has `failed_disk` */
+#define LEVEL_HELD_SIZES 29     /* an access server tells the sizes of the files that it holds */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 
 struct msg;

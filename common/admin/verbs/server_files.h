@@ -24,6 +24,17 @@ SCHEMA(access_file_request, ACCESS_FILE_REQUEST_FIELDS);
 SCHEMA(access_file, ACCESS_FILE_FIELDS);
 ADMIN_VERB(access_file, "file", access_file_request, access_file, .for_members = true);
 
+/* Answers from memory for those of the files whose exclusive lease it has, in the order of the request. */
+#define HELD_SIZES_MAX 256u
+#define HELD_SIZES_REQUEST_FIELDS(X) X(NUMBERS, inos)
+SCHEMA(held_sizes_request, HELD_SIZES_REQUEST_FIELDS);
+#define HELD_SIZE_FIELDS(X) X(NUMBER, ino) X(NUMBER, size) X(NUMBER, own_bytes) X(NUMBER, snapshot_bytes)
+SCHEMA(held_size, HELD_SIZE_FIELDS);
+#define HELD_SIZES_FIELDS(X) X(LIST(held_size), files)
+SCHEMA(held_sizes, HELD_SIZES_FIELDS);
+ADMIN_VERB(held_sizes, "held-sizes", held_sizes_request, held_sizes, .level = LEVEL_HELD_SIZES,
+           .for_members = true);
+
 /* Counts the files that programs and clients have open, and names some. A path is "" if none is cached. */
 #define OPEN_FILE_ENTRY_FIELDS(X) X(NUMBER, ino) X(PATH, path) X(FLAG, writing)
 SCHEMA(open_file_entry, OPEN_FILE_ENTRY_FIELDS);

@@ -49,6 +49,9 @@ def sees_its_own(first, member):
                           ("why /datastore/own", "/geo/own"), ("file show /geo/own", "/geo/own")):
         said = member.says(f"distcloud --json {command}", word, well=(0, 1))
         expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
+    member.run("dd if=/dev/urandom of=/datastore/closed bs=12345 count=1 conv=fsync")
+    member.soon_says("distcloud --json image list /datastore/closed", '"size": 12345', '"may_be_old": false')
+    member.run("rm /datastore/closed")
     member.says("distcloud status", "project:  geo", well=(0, 1))
     member.run("distcloud server list; distcloud check")
     first.run("cd /datastore; rm secret */clone-in-*")

@@ -151,6 +151,25 @@ def trash(cluster):
     cluster.distcloud("policy", "set", "--trash", "off", "--yes")
 
 
+def still_leased(cluster):
+    """After an fsync the size is on the replicas, and a close tells the catalog nothing. One file has more names than fit
+    into a question."""
+    wanted = {}
+    for n, site in enumerate(cluster.sites[:2], 1):
+        mount = cluster.mount(site)
+        os.makedirs(f"{mount}/leased/{n}")
+        first, *others = names = [f"/leased/{n}/{k}" for k in range(260 if n == 1 else 1)]
+        with open(mount + first, "wb", buffering=0) as f:
+            for name in others:
+                os.link(mount + first, mount + name)
+            os.fsync(f.fileno())
+            f.write(os.urandom(n * MIB))
+            os.fsync(f.fileno())
+        wanted |= dict.fromkeys(names, (n * MIB, n * MIB, False, "yes"))
+    for _ in range(2):      # a list leaves the leases where they are
+        becomes(cluster, ["/leased"], lambda row: (row["size"], row["own_bytes"], row["may_be_old"], row["held"]), wanted)
+
+
 def dead_host(cluster):
     """A snapshot has taken the lease of one image, and another one is deleted."""
     site = cluster.sites[2]
@@ -201,6 +220,7 @@ def test(cluster):
     pages(cluster)
     flatten(cluster, disk, clone)
     trash(cluster)
+    still_leased(cluster)
     dead_host(cluster)
 
 
