@@ -87,9 +87,23 @@ static void write_others(FILE *f, const struct notify_event_list *events,
 	fputs(n ? "\n" : "No other problem is known.\n\n", f);
 }
 
+/* Notices cause no message, but who reads of a dead disk has to know whether the cluster helps itself. */
+static void write_rebuilds(FILE *f, const struct cluster_status *status)
+{
+	char line[MAIL_LINE_BYTES];
+
+	FOR_EACH_IN(p, &status->checks) {
+		if (p->code != PROBLEM_REBUILD_WAITS && p->code != PROBLEM_REBUILD_HELD)
+			continue;
+		fprintf(f, "notice: %s\n", text_escape(line, sizeof(line), p->text));
+		fprintf(f, "    %s\n\n", text_escape(line, sizeof(line), p->remedy));
+	}
+}
+
 struct notify_message message_make(const char *cluster, const char *host,
                                    const struct notify_event_list *events,
-                                   const struct tracked_problem_list *problems)
+                                   const struct tracked_problem_list *problems,
+                                   const struct cluster_status *status)
 {
 	struct notify_message message = {.events = sorted(events)};
 	const struct notify_event_list *list = &message.events;
@@ -104,6 +118,8 @@ struct notify_message message_make(const char *cluster, const char *host,
 		write_event(f, list->at[i]);
 	if (list->n > LISTED_MAX)
 		fprintf(f, "and %zu more\n\n", list->n - LISTED_MAX);
+	if (status)
+		write_rebuilds(f, status);
 	write_others(f, events, problems);
 	fprintf(f, "Sent by %s, of the cluster %s. distcloud status shows the present state.\n", machine, name);
 	CHECK(fclose(f) == 0);

@@ -7,8 +7,10 @@
 	X(TEXT, cluster) X(TEXT, host) X(TEXT, subject) X(TEXT, text) X(LIST(notify_event), events)
 SCHEMA(notify_message, NOTIFY_MESSAGE_FIELDS);
 
-/* There is at least one event. Of the state's `problems` it names those that go on. */
+/* There is at least one event. Of the state's `problems` it names those that go on, and of the `status`,
+ * which may be NULL, the rebuilds that have not begun. */
 struct notify_message message_make(const char *cluster, const char *host,
                                    const struct notify_event_list *events,
-                                   const struct tracked_problem_list *problems);
+                                   const struct tracked_problem_list *problems,
+                                   const struct cluster_status *status);
 const char *message_mail(const struct notify_message *message, const struct text_list *addresses); /* whole */

@@ -119,10 +119,10 @@ static bool send_message(const struct run *r, const struct channel *channel,
 	return deliver_mail(&r->memory.state.mail, message_mail(message, &r->memory.state.mail), out);
 }
 
-static void deliver(struct run *r, struct channel *channel)
+static void deliver(struct run *r, struct channel *channel, const struct cluster_status *status)
 {
 	const struct notify_message message =
-		message_make(r->c->config->name, r->host, &channel->events, &r->memory.state.problems);
+		message_make(r->c->config->name, r->host, &channel->events, &r->memory.state.problems, status);
 	struct failure failure = {0};
 	const bool good = send_message(r, channel, &message, &failure), is_mail = channel_is_mail(channel);
 
@@ -154,10 +154,10 @@ static void look_and_deliver(struct run *r, bool led)
 	/* The mail first: a program may hang. */
 	FOR_EACH_IN(channel, &due)
 		if (channel_is_mail(channel))
-			deliver(r, channel);
+			deliver(r, channel, status);
 	FOR_EACH_IN(channel, &due)
 		if (!channel_is_mail(channel))
-			deliver(r, channel);
+			deliver(r, channel, status);
 }
 
 /* --- telling the leader --- */

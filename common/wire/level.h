@@ -73,6 +73,7 @@
 #define LEVEL_FAILED_DISK 29    /* a core server's last report has `failed_disk` */
 #define LEVEL_HELD_SIZES 29     /* an access server tells the sizes of the files that it holds */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
+#define LEVEL_REBUILD_PLANS 29  /* the leader's summary has `rebuilds` */
 
 struct msg;
 

@@ -228,6 +228,7 @@ static struct overview_summary summary_of(const struct summary *s, struct arena 
 		add_datastore(&s->datastore, a, &out);
 	add_checks(&s->listed, a, &out.problems);
 	add_sentences(&s->warnings, a, &out.warnings);
+	add_sentences(&s->rebuilds, a, &out.rebuilds);
 	return out;
 }
 

@@ -205,6 +205,14 @@ static void take_checks(struct summary *s, const struct cluster_status *status)
 	checks_take(&s->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
 }
 
+static void take_rebuilds(struct checks *out, const struct cluster_status *status)
+{
+	FOR_EACH_IN(p, &status->checks)
+		if ((p->code == PROBLEM_REBUILD_WAITS || p->code == PROBLEM_REBUILD_HELD) &&
+		    out->n < SUMMARY_CHECKS_MAX)
+			take_check(&out->check[out->n++], p);
+}
+
 static bool vote_lags(const struct cluster_status *status, server_id_t id)
 {
 	const struct status_vote *v = status_find_vote(status, id);
@@ -244,6 +252,10 @@ void summary_write(struct coder *c, const struct cluster_status *status, unsigne
 		return;
 	fill_datastore(&s.datastore, status);
 	code_datastore(c, &s.datastore);
+	if (level < LEVEL_REBUILD_PLANS)
+		return;
+	take_rebuilds(&s.rebuilds, status);
+	code_checks(c, &s.rebuilds);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -262,6 +274,8 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 		code_since_problems(&c, out);
 		if (c.in.left > 0)
 			code_datastore(&c, &out->datastore);
+		if (c.in.left > 0)
+			code_checks(&c, &out->rebuilds);
 	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
 		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
 	}

@@ -58,6 +58,7 @@ struct summary {
 	char safety[400]; /* what the next failure would cost */
 	struct checks listed;   /* the problems, with one for a dead machine or site */
 	struct checks warnings;
+	struct checks rebuilds; /* the notices of rebuilds that have not begun */
 };
 
 /* The summary is followed by one of these for each server that the catalog knows. */

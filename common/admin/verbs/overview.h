@@ -78,7 +78,7 @@ SCHEMA(overview_schedules, OVERVIEW_SCHEDULES_FIELDS);
 	X(OBJECT(overview_trash), trash, OPTIONAL, DOC("from level 28 on")) \
 	X(OBJECT(overview_schedules), schedules, OPTIONAL, DOC("of snapshots, from level 28 on")) \
 	X(NUMBER, problem_count) X(NUMBER, problems_unlisted, DEFAULTED) X(LIST(overview_check), problems) \
-	X(TEXTS, warnings)
+	X(TEXTS, warnings) X(TEXTS, rebuilds, OPTIONAL, DOC("those that have not begun, from level 29 on"))
 SCHEMA(overview_summary, OVERVIEW_SUMMARY_FIELDS);
 
 #define OVERVIEW_FIELDS(X) \

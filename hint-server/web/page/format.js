@@ -23,6 +23,18 @@ export function period(s) {
   return plural(Math.round(s / unit), word);
 }
 
+// Nothing can be written to a disk that does not answer, so its space does not count.
+export function spaceOf(servers) {
+  const sum = (key) => servers.reduce((total, s) => total + (s.up ? s[key] : 0), 0);
+  return { free: sum("free_bytes"), total: sum("space_bytes") };
+}
+
+// Space is low below a tenth, where distcloud status begins to warn.
+export function usage({ free, total }) {
+  const part = Math.max(0, 1 - free / total), low = free < total / 10;
+  return { part, low, words: `${low ? "! " : ""}${Math.floor(100 * part)} % used` };
+}
+
 function fill(node, attributes, children) {
   for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, value);
   node.append(...children);

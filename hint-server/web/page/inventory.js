@@ -1,21 +1,22 @@
 // What the cluster has: machines, disks and usable space, and the state of scrubs, schedules and the trash.
-import { bytes, day, html, period, plural, rate, show, svg, table, time } from "./format.js";
+import { bytes, day, html, period, plural, rate, show, spaceOf, svg, table, time, usage } from "./format.js";
 
 const bad = (words) => html("strong", {}, words);
 const byName = (a, b) => a.localeCompare(b, [], { numeric: true });
 const byPlace = (a, b) => byName(a.site, b.site) || byName(a.machine, b.machine) || a.id - b.id;
 const isDisk = (server) => server.kind === "core";
 
-function bar(free, total) {
-  return svg("svg", { class: "bar", "aria-hidden": true },
-    svg("rect", { width: `${(100 * Math.max(0, 1 - free / total)).toFixed(1)}%`, height: "100%" }));
+function gauge({ free, total }) {
+  const { part, low, words } = usage({ free, total });
+  return [`${bytes(free)} free of ${bytes(total)}`,
+    svg("svg", { class: low ? "bar low" : "bar", "aria-hidden": true },
+      svg("rect", { width: `${(100 * part).toFixed(1)}%`, height: "100%" })),
+    html("small", {}, low ? bad(words) : words)];
 }
 
-// A server that this hint server has never heard has no size.
 function space(disks) {
-  const sum = (key) => disks.reduce((total, disk) => total + disk[key], 0);
-  const free = sum("free_bytes"), total = sum("space_bytes");
-  return total ? [`${bytes(free)} of ${bytes(total)}`, bar(free, total)] : "–";
+  const sum = spaceOf(disks);
+  return sum.total ? gauge(sum) : "–";
 }
 
 // --- machines ---
@@ -41,7 +42,7 @@ function showMachines(servers, leader) {
     const key = JSON.stringify([server.site, server.machine || server.id]);
     machines.set(key, [...(machines.get(key) ?? []), server]);
   }
-  table("machines", ["machine", "state", "has", "free"], [...machines.values()].map((own) => [
+  table("machines", ["machine", "state", "has", "space"], [...machines.values()].map((own) => [
     [own[0].machine || `that of server ${own[0].id}`, html("small", {}, own[0].site)],
     machineState(own), roles(own, leader), space(own.filter((s) => isDisk(s) && !s.drained)),
   ]), "None is known.");
@@ -66,7 +67,7 @@ function scrubState({ up, scrub }) {
 const moment = (ms) => `${day(ms)}, ${time(ms)}`;
 
 function showDisks(disks) {
-  table("disks", ["disk", "state", "free", "throughput", "last scrub", "next scrub"], disks.map((disk) => [
+  table("disks", ["disk", "state", "space", "throughput", "last scrub", "next scrub"], disks.map((disk) => [
     [`core server ${disk.id}`, html("small", {}, [disk.machine, disk.site].filter(Boolean).join(" in "))],
     diskState(disk), space([disk]), disk.up ? rate(disk.io.read.bytes + disk.io.write.bytes) : "–",
     !disk.scrub ? "–" : disk.scrub.completed_ms ? moment(disk.scrub.completed_ms) : "never", scrubState(disk),
@@ -90,10 +91,10 @@ function sayScrubs(disks) {
   ];
 }
 
-function saySpace({ total, free }) {
+function saySpace({ total, free }, disks) {
   if (!total) return ["No core server has told its size yet."];
-  return [`${bytes(free)} free of ${bytes(total)}`, bar(free, total),
-    html("small", {}, "What fits with all its copies, as df says it.")];
+  return [...gauge({ free, total }), html("small", {}, "What fits with all its copies, as df says it.",
+    disks.some((disk) => !disk.up && !disk.drained) ? bad(" That assumes that the missing disks return.") : "")];
 }
 
 function saySchedules({ count, attention, unlisted }) {
@@ -115,7 +116,7 @@ export function showInventory(view) {
   const unknown = [view.led ? "Not known before the upgrade is finished." : "Not known without a leader."];
   showMachines(servers, view.leader);
   showDisks(disks);
-  show("space", ...(view.space ? saySpace(view.space) : unknown));
+  show("space", ...(view.space ? saySpace(view.space, disks) : unknown));
   show("scrubs", ...(sayScrubs(disks.filter((disk) => !disk.drained)) ?? unknown));
   show("schedules", ...(view.schedules ? saySchedules(view.schedules) : unknown));
   show("trash", ...(view.trash ? sayTrash(view.trash) : unknown));

@@ -22,6 +22,7 @@ function details(view) {
   return [
     ...view.problems.map((p) => `${p.text}: ${p.remedy}`).filter((_, i) => !view.sentence.includes(view.problems[i].text)),
     ...(more > 0 ? [`and ${more} more, which distcloud status lists`] : []),
+    ...(view.rebuilds ?? []),
     ...[...view.warnings, ...view.monitor_warnings].filter((words) => !view.sentence.includes(words)).map((words) => `warning: ${words}`),
   ];
 }

@@ -1,17 +1,16 @@
 // The sites as a diagram. Up to four are a ring with all links. More stand in two columns, each with a line to
 // the site of this hint server; the table has the other links.
-import { bytes, duration, plural, rate, show, svg, table } from "./format.js";
+import { bytes, duration, plural, rate, show, spaceOf, svg, table, usage } from "./format.js";
 
 const RING_WIDTH = 380, COLUMNS_WIDTH = 420, BOX_W = 136, BOX_H = 92, RING_MAX = 4;
 
 function describe(name, view) {
   const servers = view.servers.filter((s) => s.site === name && !s.drained);
-  const sum = (key) => servers.reduce((total, s) => total + s[key], 0);
   const up = servers.filter((s) => s.up), votes = servers.filter((s) => s.vote);
   const cutOff = view.state === "cut_off" && name === view.site;
   const silent = servers.length > 0 && up.length === 0;
   return {
-    name, size: sum("space_bytes"), free: sum("free_bytes"), silent,
+    name, space: spaceOf(servers), silent,
     bad: cutOff || up.length < servers.length,
     state: cutOff ? "✕ cut off" : silent ? "✕ no answer" :
       up.length < servers.length ? `✕ ${up.length} of ${servers.length} servers` : `✓ ${plural(up.length, "server")}`,
@@ -33,19 +32,21 @@ function place(sites, width) {
   return Math.max(0, ...sites.map((site) => site.y)) + top;
 }
 
+function drawUsage(space) {
+  const { part, low, words } = usage(space), bar = { x: -60, y: 33, width: 48, height: 6, rx: 3 };
+  return svg("g", { class: low ? "usage low" : "usage" }, svg("rect", { ...bar, class: "space" }),
+    svg("rect", { ...bar, class: "used", width: bar.width * part }), svg("text", { x: 27, y: 39.5 }, words));
+}
+
 function drawSite(site) {
   const text = (y, kind, words) => svg("text", { y, class: kind }, words);
-  const letters = [...site.name], bar = { x: -56, y: 33, height: 6, rx: 3 };
+  const letters = [...site.name];
   return svg("g", { class: site.bad ? "site bad" : "site", transform: `translate(${site.x} ${site.y})` },
     svg("title", {}, site.name),
     svg("rect", { class: "box", x: -BOX_W / 2, y: -BOX_H / 2, width: BOX_W, height: BOX_H, rx: 8 }),
     text(-26, "name", letters.length > 14 ? `${letters.slice(0, 13).join("")}…` : site.name),
     text(-8, "state", site.state), text(9, "votes", site.votes),
-    ...(site.size ? [
-      text(26, "free", `${bytes(site.free)} free`),
-      svg("rect", { ...bar, class: "space", width: 112 }),
-      svg("rect", { ...bar, class: "used", width: 112 * Math.max(0, 1 - site.free / site.size) }),
-    ] : []));
+    ...(site.space.total ? [text(25, "free", `${bytes(site.space.free)} free`), drawUsage(site.space)] : []));
 }
 
 const roundTrip = (link) => (link.rtt_us ? duration(link.rtt_us / 1e6) : "no link");
@@ -65,7 +66,14 @@ function drawLink(link, a, b, ring) {
   ];
 }
 
-export function showSites(view) {
+// The cluster keeps the name of a site whose servers have all left.
+function withoutEmptySites(view) {
+  const sites = view.sites.filter((name) => view.servers.some((s) => s.site === name && !s.drained));
+  return { ...view, sites, links: view.links.filter(({ a, b }) => sites.includes(a) && sites.includes(b)) };
+}
+
+export function showSites(whole) {
+  const view = withoutEmptySites(whole);
   const ring = view.sites.length <= RING_MAX, width = ring ? RING_WIDTH : COLUMNS_WIDTH;
   const names = ring ? view.sites : [...view.sites].sort((a, b) => (b === view.site) - (a === view.site));
   const sites = names.map((name) => describe(name, view)), height = place(sites, width);

@@ -221,6 +221,35 @@ def long_remedy(cluster, browser, hint):
     hint.start()
 
 
+def dead_disk(cluster, browser):
+    core = cluster.of("core")[2]
+    cluster.distcloud("policy", "set", "--rebuild-after", "1h")
+    core.kill()
+    shows(browser, "#problems li", "be rebuilt")
+    shows(browser, "#disks tr", f"st3 in {core.site}✕ no answer–")
+    shows(browser, "#space", "assumes that the missing disks return")
+    for part in ("#machines tr", "#sites .site"):
+        expect(sum(" free" in text for text in browser.texts(part)) == 2, f"a dead disk has space: {browser.texts(part)}")
+    look(browser, "disk")
+
+
+def full_and_emptied(browser):
+    """The hint server's answers are edited on their way: all disks are 98 % full, and a fourth site has no servers."""
+    browser.value("""void (Response.prototype.json = async function () {
+        const view = JSON.parse(await this.text());
+        view.servers?.forEach(s => { s.free_bytes = s.space_bytes / 64; });
+        view.links?.push({a: view.site, b: 'emptied', rtt_us: 0, bytes: 0});
+        view.sites?.push('emptied');
+        return view;
+    })""")
+    for part in ("#disks strong", "#machines strong", "#sites .low"):
+        shows(browser, part, "! 98 % used")
+    expect(browser.value("new Set([...document.querySelectorAll('.bar rect')].map(e => getComputedStyle(e).fill)).size") == 2,
+           "a full bar has the colour of the others")
+    expect("emptied" not in str(browser.texts("#sites, #links")), "a site without servers is shown")
+    look(browser, "full")
+
+
 def test(cluster):
     serve_http(cluster)
     name_machines(cluster)
@@ -250,6 +279,8 @@ def test(cluster):
         expect(all(writer.stop() for writer in writers), "a writer has failed")
         restart(cluster, browser, far)
         long_remedy(cluster, browser, cluster.of("hint")[2])
+        dead_disk(cluster, browser)
+        full_and_emptied(browser)
 
 
 if __name__ == "__main__":

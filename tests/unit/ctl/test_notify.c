@@ -89,7 +89,8 @@ static struct cluster_status *leaders_status(void)
 
 static void note_mail(unsigned i, const struct notify_state *state, const struct channel *channel)
 {
-	const struct notify_message message = message_make("demo", "st", &channel->events, &state->problems);
+	const struct notify_message message =
+		message_make("demo", "st", &channel->events, &state->problems, leaders_status());
 	const struct text_list marks = channel_marks(channel);
 
 	arena_free(&w.arena);
@@ -144,8 +145,10 @@ static void pass(int minutes)
 Test(notify, three_voters_mail_a_begin_and_an_end_once)
 {
 	HAVE(CORE_DOWN, .server = 21, .kind = SERVER_CORE);
+	HAVE(REBUILD_WAITS, .server = 21, .kind = SERVER_CORE, .detail = "55 min");
 	pass(20);
 	cr_assert(strstr(w.last.text, "to do: start it, or repair its network"));
+	cr_assert(strstr(w.last.text, "notice: the data of core server 21 will be rebuilt in 55 min"));
 	cr_assert_str_eq(w.last.subject, "[demo] error: core server 21 is down");
 	w.problems = 0;
 	pass(600);

@@ -83,6 +83,13 @@ Test(problems, a_remedy_does_not_name_a_machine_that_runs)
 	cr_assert(strstr(first_remedy(), "distcloud machine remove 11"), "%s", first_remedy());
 }
 
+Test(problems, a_coming_rebuild_is_sent_only_at_its_level)
+{
+	PROBLEM_ADD(status, REBUILD_WAITS, .server = 11, .detail = "55 min");
+	cr_assert_eq(sent_at(LEVEL_REBUILD_PLANS - 1)->rebuilds.n, 0);
+	cr_assert(strstr(sent_at(LEVEL_REBUILD_PLANS)->rebuilds.check[0].text, "rebuilt in 55 min"));
+}
+
 Test(problems, a_dead_site_is_one_problem)
 {
 	PROBLEM_ADD(status, HINT_DOWN, .server = 28);
