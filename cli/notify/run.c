@@ -63,6 +63,9 @@ static bool ask_cluster(struct run *r)
 
 	if (rc == -EREMOTEIO && r->test)
 		fail("%s", refusal.error);
+	/* So a machine learns that it was removed while it was off: no leader will ever tell it. */
+	if (rc == -EKEYREVOKED)
+		FIELD_SET(&r->memory.state, vote, false);
 	r->cluster = rc == 0 ? cluster : NULL;
 	return rc == 0 || rc == -EREMOTEIO;
 }

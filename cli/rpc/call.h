@@ -14,7 +14,8 @@
 #define CALL_LEADER(c, id, in, out) CALL_LEADER_ABOUT(c, NULL, id, in, out)
 /* The same, and `about` and a colon stand before a refusal. */
 #define CALL_LEADER_ABOUT(c, about, id, in, out) rpc_call_leader(c, about, VERB_CALL(id, in, out))
-/* The same with 0 or an error. With -EREMOTEIO nothing is printed, and *refusal says why the leader refused. */
+/* The same with 0 or an error. With -EREMOTEIO nothing is printed, and *refusal says why the leader refused.
+ * -EKEYREVOKED: the cluster has revoked this command's certificate. */
 #define TRY_LEADER(c, id, in, out, refusal) rpc_try_leader(c, VERB_CALL(id, in, out), refusal)
 /* Asks a hint server that hears a leader, or else any. False: it has said why. */
 #define CALL_MONITOR(c, id, in, out) rpc_call_monitor(c, VERB_CALL(id, in, out))

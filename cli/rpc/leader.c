@@ -50,6 +50,14 @@ static bool any_unreachable(const struct outcome *outcome, unsigned n)
 	return false;
 }
 
+static bool any_says_revoked(const struct outcome *outcome, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (outcome[i].rc == -EPERM && outcome[i].reason == HELLO_NO_REVOKED)
+			return true;
+	return false;
+}
+
 static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 {
 	const struct config *config = c->config;
@@ -64,9 +72,7 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 		        config->hint[i].addr, verdict(&outcome[i]));
 	if (c->keys && c->keys->unread[0])
 		fprintf(stderr, "this command has no certificate: %s\n", c->keys->unread);
-	for (unsigned i = 0; i < config->hints; i++) {
-		if (outcome[i].rc != -EPERM || outcome[i].reason != HELLO_NO_REVOKED)
-			continue;
+	if (any_says_revoked(outcome, config->hints)) {
 		fputs("if this machine was removed from the cluster, see the end of "
 		      "how-to/replace-a-machine.md\n", stderr);
 		return;
@@ -166,7 +172,7 @@ int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply
 			ask_pause(c->ask, PAUSE_AFTER_REFUSAL);
 	}
 	say_nobody(c, outcome);
-	return -ETIMEDOUT;
+	return any_says_revoked(outcome, n) ? -EKEYREVOKED : -ETIMEDOUT;
 }
 
 json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)

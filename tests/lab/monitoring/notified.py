@@ -6,7 +6,7 @@ usage: notified.py BINDIR DIRECTORY [PART]
 
 Without PART:  a server dies and returns: one mail each, and a program's input; a sendmail that fails
 PART instead:  page     docs/how-to/get-notified.md, with the webhook; bad addresses and programs; a member; a drill; leave
-               faults   a site that is cut off and reboots; a hostile file name
+               faults   a site that is cut off and reboots; a hostile file name; a removed voter that boots
 """
 
 import email
@@ -221,12 +221,26 @@ def hostile_name(hosts):
     first.healthy(9)
 
 
+def removed_voter(hosts):
+    first, _, third = hosts
+    expect(look([third], PATIENT)[0]["vote"], "it has no vote to lose")
+    third.firewall(f"ip saddr != {{ {third.address}, 127.0.0.0/8 }} drop")
+    wait_for("the others to miss it", lambda: "site nara is down" in first.run("distcloud status", (0, 1, 2)), 60, 0.5)
+    first.run("distcloud machine remove st3 --yes --accept-less-safety")
+    third.firewall()
+    third.run("rm -r /run/distcloud-notify; : >/run/mails")
+    for _ in range(2):
+        third.says("distcloud --timeout 3s --json notify run", '"vote": false', "is revoked")
+    expect(not mails(third, ""), "a removed voter mails")
+
+
 def faults(cities):
     _, hosts = begin(cities)
     hosts[0].run("distcloud notify set --after 2s ops@example.org")
     look(hosts)
     cut_off(hosts)
     hostile_name(hosts)
+    removed_voter(hosts)
 
 
 if __name__ == "__main__":
