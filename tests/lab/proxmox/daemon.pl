@@ -44,6 +44,7 @@ sub answer ($call) {
     local $ENV{LXC_NAME} = $call->{container} // '';
     no warnings 'redefine';
     local *PVE::RESTEnvironment::is_worker = sub (@) { $call->{task} };
+    local *PVE::RESTEnvironment::get = sub (@) { +{ type => 'priv' } } if $call->{api};
     my $result = eval { perform($call->{name}, $call->{arguments}->@*) };
     say {$answers} encode_json({ result => $result, error => "$@", warnings => \@warnings });
 }

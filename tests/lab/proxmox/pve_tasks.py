@@ -164,17 +164,24 @@ def durable_copies(lab):
 def lost_copy(lab):
     """The site is cut off just after a copy, and another one recovers the file without the last writes."""
     node = lab.east1
+    by_qm, by_api = (node("vdisk_alloc", "dc", 526, "raw", None, 4096, task=False, api=api) for api in (False, True))
     with node.task():
-        volid = node("vdisk_alloc", "dc", 525, "raw", None, 4096)
-        copier, there = Running(node.file(volid)), lab.east2.file(volid)
-        expect(copier.commit(b"held" * 1024) == 0, "it cannot write")
+        by_task = node("vdisk_alloc", "dc", 525, "raw", None, 4096, api=True)
+        copiers = {lab.east2.file(volid): Running(node.file(volid)) for volid in (by_task, by_qm, by_api)}
+        expect(all(copier.commit(b"held" * 1024) == 0 for copier in copiers.values()), "it cannot write")
         with cut_off(lab.cluster, node.site):
-            print((b"copy" * 1024).hex(), file=copier.process.stdin, flush=True)
-            expect(read(there)[:4] == "held", "the write has arrived")
-        copier.process.communicate()
-        node.refuses("the task has ended with wait status 256", "deactivate_volumes", [volid])
+            for copier in copiers.values():
+                print((b"copy" * 1024).hex(), file=copier.process.stdin, flush=True)
+            expect(all(read(there)[:4] == "held" for there in copiers), "the write has arrived")
+        for copier in copiers.values():
+            copier.process.communicate()
+        node.refuses("the task has ended with wait status 256", "deactivate_volumes", [by_task])
     lab.cluster.wait_healthy()
-    node.patiently("vdisk_free", volid)
+    answer = node.ask("deactivate_volumes", [by_qm], task=False)
+    expect(answer["error"] and "is incomplete" in str(answer), f"qm disk import ends with {answer}")
+    node("deactivate_volumes", [by_api], task=False, api=True)      # a daemon keeps no disk open
+    for volid in by_task, by_qm, by_api:
+        node.patiently("vdisk_free", volid)
 
 
 @contextlib.contextmanager

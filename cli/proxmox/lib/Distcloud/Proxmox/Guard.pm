@@ -106,6 +106,12 @@ sub is_task () {
     return $is_command || length($ENV{LXC_NAME} // '') || PVE::RESTEnvironment->is_worker();
 }
 
+# A process that serves one request after another. Commands such as qm are neither that nor a task.
+sub is_api_daemon () {
+    my $type = eval { PVE::RESTEnvironment->get()->{type} } // 'cli';
+    return $type ne 'cli' && !is_task();
+}
+
 sub become_task () {
     $is_command = 1;
     return;

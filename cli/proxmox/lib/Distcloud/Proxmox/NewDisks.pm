@@ -1,6 +1,6 @@
 package Distcloud::Proxmox::NewDisks;
 
-# The disks that this task has made. Proxmox VE copies data into them without a sync, and then deletes the source.
+# The disks that this task or command has made. Proxmox VE copies data into them without a sync, and then deletes the source.
 #
 # Each stays open until the task is done with it, since a handle that is opened later does not learn of lost writes.
 
@@ -20,17 +20,20 @@ sub keep ($path) {
 }
 
 sub forget ($path) {
-    delete $handles{$path};
+    my $file = delete $handles{$path} // return;
+    close($file);    # It is synced or about to be deleted, so an error is no news.
     return;
 }
 
-# Waits for as long as it takes. Proxmox VE takes an exception here for a warning and goes on, so a failure ends the task.
-sub sync ($path) {
+# Waits for as long as it takes. Most callers in Proxmox VE take an exception for a warning and go on, so a failure
+# ends the process, unless $may_die.
+sub sync ($path, $may_die = 0) {
     my $file = $handles{$path} // return;
     until ($file->sync) {
         next if $!{EINTR};
-        STDERR->printflush("TASK ERROR: the copy in $path is incomplete ($!), so its source stays. Do not use the copy;"
-                . " see distcloud incidents\n");
+        my $why = "the copy in $path is incomplete ($!), so its source stays. Do not use the copy; see distcloud incidents";
+        die "$why\n" if $may_die;
+        STDERR->printflush("TASK ERROR: $why\n");
         POSIX::_exit(1);
     }
     return;

@@ -2,6 +2,10 @@ package PVE::RESTEnvironment;
 
 use v5.36;
 
+sub get (@) {
+    return { type => 'cli' };
+}
+
 sub is_worker ($class) {
     return 0;
 }

@@ -322,7 +322,7 @@ sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @more) {
     push($lock{afterwards}->@*, sub { $class->_preallocate($storeid, $scfg, $volname, $kib) }) if $in_steps;
     Distcloud::Proxmox::Listing::remember($path) if !$in_steps;
     Distcloud::Proxmox::Disks::settle($class->_directory($scfg, $vmid));
-    Distcloud::Proxmox::NewDisks::keep($path) if Distcloud::Proxmox::Guard::is_task() && $format ne 'subvol';
+    Distcloud::Proxmox::NewDisks::keep($path) if !Distcloud::Proxmox::Guard::is_api_daemon() && $format ne 'subvol';
     return $volname;
 }
 
@@ -339,9 +339,10 @@ sub volume_import ($class, $scfg, $storeid, @more) {
 }
 
 # The last call before the source of a moved disk is deleted. Other disks are left alone: they may be in use elsewhere.
+# `qm disk import` is no task. It heeds an exception, and deletes the copy.
 sub deactivate_volume ($class, $storeid, $scfg, $volname, @) {
     my $path = $class->filesystem_path($scfg, $volname);
-    Distcloud::Proxmox::NewDisks::sync($path);
+    Distcloud::Proxmox::NewDisks::sync($path, !Distcloud::Proxmox::Guard::is_task());
     return Distcloud::Proxmox::NewDisks::forget($path);
 }
 
