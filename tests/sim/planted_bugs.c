@@ -572,6 +572,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("j3-heir")},
         {"builds-on-lost", "P4: a rename that has waited replaces a file whose own rename was lost",
          BUGS(VOLUME_BUG_BUILDS_ON_LOST), BY_SCENARIO("p4-moved-waits")},
+        {"purged-read", "S19: a purged file is read under the lease of its repair",
+         BUGS(VOLUME_BUG_PURGED_READ), BY_SCENARIO("s19-own")},
         {"told-one", "P1: of two fsyncs that wait, one confirms a rename that is lost",
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",

@@ -25,6 +25,7 @@ static bool file_give_up_orphan(struct file *f)
 	if (names_may_be_ours(f->v, f->ino)) /* a lookup has overtaken the answer to the create */
 		return false;
 	f->lease.gone = true;
+	f->lease.open_in = 0;
 	revoke_disowned(f);
 	meta_lease_drop(f);
 	if (f->lease.mode == LEASE_EXCLUSIVE)

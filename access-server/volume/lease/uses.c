@@ -3,7 +3,11 @@
  *
  * The request for a lease names the use, so this costs nothing as a rule. An op_use is needed for the first
  * write under a lease that was taken to look, recover or repair, and for the first such read of a watched
- * file. */
+ * file.
+ *
+ * A deleted file may count as closed although this server holds it, as for a repair. Its pages could then be
+ * freed under a reader (traps T5, S19). So an op_use with USE_LOOK comes before its data is used. That lasts
+ * for the session, since the leader asks each session before it takes a file for closed. */
 #include "access-server/volume/lease/machine.h"
 
 bool uses_known(const struct volume *v)
@@ -36,6 +40,7 @@ enum file_use uses_waiting(struct file *f)
 
 void uses_granted(struct file *f, enum lease_mode mode, bool watched)
 {
+	f->lease.granted_deleted = mode == LEASE_EXCLUSIVE && f->inode.catalog.nlink == 0;
 	f->lease.announced = watched && uses_known(f->v) ? USE_LOOK : USE_READ;
 	if (mode == LEASE_EXCLUSIVE)
 		f->lease.announced = MIN(f->lease.announced, f->lease.asked_use);
@@ -64,17 +69,45 @@ static void on_announced(struct file *f, struct vol_req *req, const struct msg *
 	file_requeue(f, req);
 }
 
+static bool may_be_purged(const struct file *f, const struct vol_req *req)
+{
+	return f->lease.granted_deleted && f->lease.open_in != session_id(f->v->session) &&
+	       op_need(f, req) != NEED_NOTHING && !(req->flags & (VOL_F_REPLAY | VOL_F_FOR_REMOTE)) &&
+	       f->v->env->levels.cluster >= LEVEL_DELETED_USE;
+}
+
+static void on_reopened(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket UNUSED)
+{
+	const enum status status = m ? (enum status)m->r_status.status : STATUS_NO_SESSION;
+
+	f->lease.announcing = false;
+	if (status == STATUS_OK)
+		f->lease.open_in = m->r_status.session;
+	if (!req)
+		return;
+	if (status == STATUS_STALE)
+		vol_complete(f->v, req, -ESTALE);
+	else
+		file_requeue(f, req);
+}
+
 bool uses_admit(struct file *f, struct vol_req *req, bool *taken)
 {
+	const bool reopens = may_be_purged(f, req);
 	struct msg m = {.type = MSG_TYPE_op_use};
 
 	*taken = false;
-	if (f->lease.announced == USE_WRITE || use_of(f, req) >= f->lease.announced)
+	if (!reopens && (f->lease.announced == USE_WRITE || use_of(f, req) >= f->lease.announced))
 		return true;
 	if (f->lease.announcing)
 		return false;
 	f->lease.announcing = *taken = true;
 	m.op_use.ino = f->ino;
+	if (reopens) {
+		m.op_use.use = USE_LOOK;
+		req_call(f, req, &m, on_reopened);
+		return false;
+	}
 	m.op_use.use = (uint8_t)use_of(f, req);
 	rs(req)->n = f->lease.announced_era;
 	req_call(f, req, &m, on_announced);

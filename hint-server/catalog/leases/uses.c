@@ -66,11 +66,24 @@ bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool wr
 	return (i->wrote_by == mine ? i->wrote_other : i->wrote_index) > index;
 }
 
+/* The lease may have been granted for a repair, which keeps no file from being purged (traps T5, S19). */
+static enum status use_deleted(struct catalog *c, uint64_t ino)
+{
+	struct inode i;
+
+	if (!inode_load(c, ino, &i) || i.pinning & PIN_KEPT)
+		return STATUS_STALE;
+	trash_reopen(c, &i);
+	return STATUS_OK;
+}
+
 enum status op_use(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	struct inode i;
 
 	(void)reply;
+	if (m->op_use.use == USE_LOOK && catalog_level(c) >= LEVEL_DELETED_USE)
+		return use_deleted(c, m->op_use.ino);
 	if (m->op_use.use >= USE_LOOK || !uses_known(c))
 		return STATUS_INVALID;
 	if (!inode_load(c, m->op_use.ino, &i))

@@ -333,6 +333,37 @@ void scenario_t5(struct cluster *c)
 	stage_end(c);
 }
 
+/* The reader's own access server holds the kept file, to rebuild a disk. */
+void scenario_t5_repairer(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 4), *b = stage_client(c, 2);
+	const uint64_t ino = c->hist.file[1].ino;
+
+	set_trash(c, 60);
+	b->read_only = true;
+	must(c, stage_close(a, 1) == 0 && stage_open(b, 1) == 0, "the reader begins");
+	stage_cut_hints(c, b->n->id, true);
+	must(c, stage_unlink_file(a, 1) == 0, "the file is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 10 * NSEC_SEC);
+	stage_cut_hints(c, b->n->id, false);
+	stage_drop(c, MSG_TYPE_q_repair, cluster_access_id(1), 0);
+	stage_drop(c, MSG_TYPE_q_repair, cluster_access_id(3), 0);
+	stage_drop(c, MSG_TYPE_install, 0, 0);
+	stage_replace_disk(c, cluster_core_id(3, 0));
+	for (unsigned n = 0; !inode_of(c, ino).holder; n++) {
+		must(c, n < 4000, "its repair begins");
+		stage_wait(c, 10 * NSEC_MSEC);
+	}
+	must(c, inode_of(c, ino).kept && stage_read(b, 1, 1, 1) == 0, "the reader goes on in the trash");
+	stage_lift(c);
+	stage_wait(c, 70 * NSEC_SEC);
+	must(c, inode_of(c, ino).deleted && stage_read(b, 1, 2, 1) == 0, "T5: and keeps the file");
+	(void)stage_close(b, 1);
+	set_trash(c, 0);
+	stage_end(c);
+}
+
 /* Site 2 has read the file after its deletion and closed it. It holds another one. */
 void scenario_t5_cut(struct cluster *c)
 {

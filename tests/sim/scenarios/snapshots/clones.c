@@ -157,6 +157,35 @@ void scenario_s19_repairer(struct cluster *c)
 	stage_end(c);
 }
 
+/* The returning reader's own access server frees them. With odd seeds it restarts meanwhile. */
+void scenario_s19_own(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	struct stage_rule *frees;
+
+	(void)shots_snapshot(a, 1);
+	shots_write(a, 1, 0, BLOCK_PAGES);
+	d->read_only = true;
+	shots_need(c, stage_close(a, 1) == 0, "close");
+	shots_read_file(d, 1);
+	stage_drop(c, MSG_TYPE_q_repair, cluster_access_id(1), 0);
+	stage_drop(c, MSG_TYPE_q_repair, cluster_access_id(2), 0);
+	stage_cut_hints(c, d->n->id, true);
+	shots_need(c, stage_unlink_file(a, 1) == 0, "the file is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 30 * NSEC_SEC);
+	frees = stage_drop(c, MSG_TYPE_write, d->n->id, 0);
+	stage_cut_hints(c, d->n->id, false);
+	shots_need(c, stage_await_hit(c, frees, 6000, 10 * NSEC_MSEC), "its pages are being freed");
+	if (c->shape.seed % 2)
+		keeper_kill(d->n);
+	stage_lift(c);
+	/* As with O_DIRECT, no question about the size comes first. */
+	d->req = (struct vol_req){.op = VOL_READ, .ino = c->hist.file[1].ino, .handle = d->handle[1], .len = 1};
+	stage_expect(c, stage_submit(d) == -ESTALE, "S19: the reader finds the file gone");
+	stage_end(c);
+}
+
 static uint64_t first_answered; /* a base's blocks below this one are not */
 
 static enum simnet_verdict withhold_base(void *ctx UNUSED, struct node *from UNUSED, struct node *to UNUSED,
