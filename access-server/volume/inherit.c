@@ -188,6 +188,7 @@ static void inherit_rows(struct volume *v)
 	for (size_t i = 0; i < rows.n; i++)
 		(void)result_new(v, ((struct row_result *)rows.row[i])->request, rows.row[i]);
 	handles_inherit(v);
+	gates_inherit(v);
 	locks_inherit(v);
 }
 

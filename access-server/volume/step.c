@@ -112,6 +112,8 @@ static void file_step(struct file *f, unsigned outcomes)
 	if (gate_fails_writers(f))
 		lease_act_on(f, OUTCOME_BEHIND_LOSS);
 	local_confirm(f);
+	if (f->blocks.log.dropped) /* the rows that name its group have to count before ROW_LOGGED goes */
+		session_commit(f->v->session);
 	entries_leave(f);
 	if (f->io.asks_n > 0) /* other sites are about to be told */
 		session_commit(f->v->session);

@@ -27,6 +27,7 @@ enum row_kind {
 	ROW_WRITEBACK_ERROR,
 	ROW_UNDO,
 	ROW_NBD_CLIENT, /* only at level 27: 0.2.0 cannot take over a ledger that has one */
+	ROW_LOST_GROUP, /* only from level 29 on */
 	ROW_KINDS,
 };
 
@@ -71,6 +72,11 @@ enum row_unsafe {
 	ROW_TIMES_SET = 1,   /* by a program, and they are not durable yet */
 	ROW_LOGGED = 2,      /* the file's intent log is not flushed; only at level 27 */
 	ROW_BEHIND_LOSS = 4, /* its writers fail if it is in a group: another file has lost log records */
+};
+
+/* The file's writers fail if it is in that group, which has lost log records. It replaces ROW_BEHIND_LOSS. */
+struct row_lost_group {
+	uint64_t ino, group;
 };
 
 enum entry_kind { ENTRY_WRITE, ENTRY_RESIZE, ENTRY_GROW, ENTRY_ZERO, ENTRY_ZERO_AND_GROW };

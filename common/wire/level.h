@@ -73,6 +73,7 @@
 #define LEVEL_FAILED_DISK 29    /* a core server's last report has `failed_disk` */
 #define LEVEL_HELD_SIZES 29     /* an access server tells the sizes of the files that it holds */
 #define LEVEL_DELETED_USE 29    /* op_use with USE_LOOK says that a deleted file is open */
+#define LEVEL_LOSS_ROWS 29      /* the ledger names what a loss concerns: common/ledger/rows.h */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 #define LEVEL_REBUILD_PLANS 29  /* the leader's summary has `rebuilds` */
 

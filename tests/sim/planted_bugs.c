@@ -574,6 +574,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_BUILDS_ON_LOST), BY_SCENARIO("p4-moved-waits")},
         {"purged-read", "S19: a purged file is read under the lease of its repair",
          BUGS(VOLUME_BUG_PURGED_READ), BY_SCENARIO("s19-own")},
+        {"any-group-lost", "L6: after a restart a loss fails the idle disks of other groups",
+         BUGS(VOLUME_BUG_ANY_GROUP_LOST), BY_SCENARIO("l6-other-group")},
         {"told-one", "P1: of two fsyncs that wait, one confirms a rename that is lost",
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",

@@ -27,6 +27,7 @@ void blocks_file_init(struct file *f, void (*on_resync)(struct volume *v, struct
 void blocks_file_free(struct file *f)
 {
 	gate_open(f);
+	gate_forget_losses(f);
 	writer_drop(f);
 	blocks_lease_ends(f);
 	stale_fini(&f->blocks.stale);

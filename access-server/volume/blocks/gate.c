@@ -3,6 +3,7 @@
 #define PASS_EVERY (8 * NSEC_MSEC)
 
 #define ANY_GROUP UINT64_MAX
+#define LOST_GROUPS_MAX 64 /* that a file remembers until it knows its own */
 
 /* --- which group an inode is in --- */
 
@@ -195,9 +196,30 @@ void gate_inherit(struct file *f)
 	gate_new(f, TICKET_INHERITED, false);
 }
 
+static void lost_group_add(struct file *f, uint64_t group, struct row_lost_group *row)
+{
+	struct lost_group *lost = mem_new(sizeof(*lost));
+
+	*lost = (struct lost_group){.group = group, .row = row};
+	LL_PREPEND(f->blocks.log.lost_groups, lost);
+}
+
 void gate_inherit_loss(struct file *f)
 {
-	f->blocks.log.lost_group = ANY_GROUP;
+	lost_group_add(f, ANY_GROUP, NULL);
+}
+
+void gates_inherit(struct volume *v)
+{
+	const struct ledger_rows rows = ledger_inherited(v->config.ledger, ROW_LOST_GROUP);
+
+	for (size_t i = 0; i < rows.n; i++) {
+		struct row_lost_group *row = rows.row[i];
+		struct file *f = file_get(v, row->ino);
+
+		lost_group_add(f, row->group, row);
+		file_wake(f);
+	}
 }
 
 void gate_logged(struct record *log)
@@ -241,13 +263,50 @@ static bool has_writer(const struct file *f)
 	return handles_write(f) || f->ledger.entries;
 }
 
-/* A file has one mark, and several groups may drop records before it knows its own. Then the one that it was
- * last known to be in counts. */
-static uint64_t mark_with(const struct file_gate *l, uint64_t group)
+static bool is_lost(const struct file_gate *l, uint64_t group)
 {
-	if (!l->lost_group || l->lost_group == group || l->group == group)
-		return group;
-	return l->group ? l->lost_group : ANY_GROUP;
+	for (const struct lost_group *lost = l->lost_groups; lost; lost = lost->next)
+		if (lost->group == group || lost->group == ANY_GROUP)
+			return true;
+	return false;
+}
+
+bool gate_loss_unnamed(const struct file *f)
+{
+	for (const struct lost_group *lost = f->blocks.log.lost_groups; lost; lost = lost->next)
+		if (!lost->row)
+			return true;
+	return false;
+}
+
+void gate_forget_losses(struct file *f)
+{
+	struct lost_group *lost, *next;
+
+	LL_FOREACH_SAFE(f->blocks.log.lost_groups, lost, next) {
+		ledger_drop(f->v->config.ledger, lost->row);
+		mem_free(lost);
+	}
+	f->blocks.log.lost_groups = NULL;
+}
+
+/* Many groups may drop records before a file knows its own. Beyond the limit only the one counts that it was
+ * last known to be in, or else any. */
+static void note_lost_group(struct file *f, uint64_t group)
+{
+	struct ledger *ledger = f->v->env->levels.cluster >= LEVEL_LOSS_ROWS ? f->v->config.ledger : NULL;
+	const struct file_gate *l = &f->blocks.log;
+	struct row_lost_group row = {f->ino, group};
+	const struct lost_group *lost;
+	unsigned n;
+
+	LL_COUNT(l->lost_groups, lost, n);
+	if (is_lost(l, group) || (n >= LOST_GROUPS_MAX && l->group && l->group != group))
+		return;
+	if (n >= LOST_GROUPS_MAX && !l->group)
+		row.group = ANY_GROUP;
+	lost_group_add(f, row.group,
+	               ledger ? ledger_replace(ledger, NULL, ROW_LOST_GROUP, &row, sizeof(row)) : NULL);
 }
 
 /* Their guest does not know yet that it has lost commits, and could write what depends on them. */
@@ -257,26 +316,26 @@ static void warn_writers(const struct file *lost, uint64_t group)
 
 	FILES_ACTIVE(lost->v, f)
 		if (f != lost && has_writer(f) && (!group_known(f) || f->blocks.log.group == group)) {
-			f->blocks.log.lost_group = mark_with(&f->blocks.log, group);
+			note_lost_group(f, group);
 			file_keep_loss(f);
 			file_wake(f);
 		}
 }
 
 /* An exclusive lease has told the file's group, and no write comes before that. A file of another group is let
- * off as soon as that is known, since a successor could not tell the groups apart. */
+ * off as soon as that is known: below LEVEL_LOSS_ROWS a successor could not tell the groups apart. */
 bool gate_fails_writers(struct file *f)
 {
 	struct file_gate *l = &f->blocks.log;
-	const bool warned = l->lost_group && has_writer(f);
-	const bool fails = warned && l->group && (l->lost_group == l->group || l->lost_group == ANY_GROUP);
+	const bool warned = l->lost_groups && has_writer(f);
+	const bool fails = warned && l->group && is_lost(l, l->group);
 
-	if (!l->lost_group)
+	if (!l->lost_groups)
 		return false;
 	if (warned && (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM) &&
 	    (fails || !group_known(f)))
 		return false;
-	l->lost_group = 0;
+	gate_forget_losses(f);
 	if (!fails)
 		file_keep_loss(f);
 	return fails;

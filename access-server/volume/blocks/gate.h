@@ -21,6 +21,13 @@ struct log_gate {
 	uint64_t first, last; /* the tickets that it holds back */
 };
 
+/* Log records of this group were dropped while a file that may belong to it was open for writing. */
+struct lost_group {
+	struct lost_group *next;
+	uint64_t group;
+	struct row_lost_group *row; /* NULL: the ledger only has ROW_BEHIND_LOSS */
+};
+
 struct file_gate {
 	uint64_t group;       /* as in DURABILITY_FIELDS, */
 	uint32_t lag_ms;
@@ -30,7 +37,7 @@ struct file_gate {
 	uint64_t flushed;     /* the newest log record that is */
 	uint64_t confirmed;   /* a recovery with the home finds all data up to this record */
 	bool dropped;         /* records were dropped that the log has: only a recovery may free it */
-	uint64_t lost_group;  /* log records of that group were dropped while this file was open for writing */
+	struct lost_group *lost_groups;
 	nsec_t passed_at;     /* when a record last left a gate */
 	struct record *held;  /* at a gate, oldest first; then the file is in vol_gates.holding */
 	struct file *prev, *next;
@@ -69,5 +76,8 @@ void gate_inherit_loss(struct file *f); /* ... or had dropped some, perhaps of t
 void gate_open(struct file *f);    /* its log is flushed, or nobody needs it */
 void gate_drop(struct file *f);    /* ... or may never be */
 bool gate_fails_writers(struct file *f); /* true once after that, for the other files of its group */
+bool gate_loss_unnamed(const struct file *f); /* one of its lost groups has no row in the ledger */
+void gate_forget_losses(struct file *f);
+void gates_inherit(struct volume *v); /* the lost groups that have rows */
 void gates_tidy(struct volume *v); /* no request waits at one: frees the dropped ones that hold nothing back */
 void gates_fini(struct volume *v);

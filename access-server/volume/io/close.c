@@ -30,7 +30,7 @@ void close_submit(struct file *f, struct vol_req *req)
 			file_report(f, OUTCOME_RELEASE);
 		locks_release(f->v, f, h->id);
 		handle_close(f->v, h);
-		if (f->blocks.log.lost_group) /* the next guest has lost nothing */
+		if (f->blocks.log.lost_groups) /* the next guest has lost nothing */
 			file_wake(f);
 	}
 	vol_complete(f->v, req, h ? 0 : -EBADF);

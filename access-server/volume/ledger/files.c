@@ -39,7 +39,7 @@ static uint64_t unsafe(const struct file *f, const struct row_file *old)
 	                   (old && old->times_set & ROW_TIMES_SET && !file_flushed(f, f->inode.durable.firm_n));
 
 	return (times ? ROW_TIMES_SET : 0u) | (f->blocks.log.own ? ROW_LOGGED : 0u) |
-	       (f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u);
+	       (gate_loss_unnamed(f) ? ROW_BEHIND_LOSS : 0u);
 }
 
 static void fill_sizes(const struct file *f, struct row_file *out)
@@ -65,7 +65,7 @@ void file_keep(struct file *f)
 
 	if (!ledger)
 		return;
-	if (!is_held(f) && l->phase != PHASE_RECLAIM && !f->blocks.log.lost_group) {
+	if (!is_held(f) && l->phase != PHASE_RECLAIM && !gate_loss_unnamed(f)) {
 		ledger_drop(ledger, f->ledger.row);
 		f->ledger.row = NULL;
 		return;
@@ -77,7 +77,7 @@ void file_keep(struct file *f)
 		row.map = f->inode.catalog.map;
 		row.use = (uint16_t)l->announced;
 		fill_sizes(f, &row);
-		row.times_set |= f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u;
+		row.times_set |= gate_loss_unnamed(f) ? ROW_BEHIND_LOSS : 0u;
 	}
 	if (l->mode == LEASE_EXCLUSIVE) {
 		row.releasing =
@@ -109,7 +109,7 @@ void file_keep_sizes(struct file *f)
 /* The row of the file that has lost its log records may go before this one knows its group. */
 void file_keep_loss(struct file *f)
 {
-	const uint64_t behind = f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u;
+	const uint64_t behind = gate_loss_unnamed(f) ? ROW_BEHIND_LOSS : 0u;
 	struct row_file *row = f->ledger.row;
 
 	if (row && row->epoch)

@@ -255,7 +255,7 @@ void local_step(struct file *f)
 {
 	struct file_local *l = &f->local;
 
-	if (f->blocks.log.lost_group && !group_known(f)) {
+	if (f->blocks.log.lost_groups && !group_known(f)) {
 		local_ask_group(f);
 		timer_set_sooner(f->v, &l->timer, f->v->now + LOOK_EVERY);
 	}

@@ -361,6 +361,42 @@ void scenario_l6_unheld(struct cluster *c)
 	home_end(c, false);
 }
 
+static uint64_t group_untold; /* the leader hears no question about this file's group */
+
+static enum simnet_verdict withhold_group(void *ctx UNUSED, struct node *from UNUSED, struct node *to UNUSED,
+                                          const struct msg *m, nsec_t *delay UNUSED)
+{
+	const bool asks = m->type == MSG_TYPE_q_durability && m->q_durability.ino == group_untold;
+
+	return asks ? SIMNET_DROP : SIMNET_PASS;
+}
+
+/* An idle file is a group by itself. The host restarts after the loss, and before it has learned that. */
+void scenario_l6_other_group(struct cluster *c)
+{
+	struct client *idle;
+
+	home_start(c, LAG, 0);
+	for (unsigned n = 0; !takeover_set(c, "/f1", LAG, 0); n++) {
+		must(c, n < 100, "a second group is made");
+		stage_wait(c, A_WHILE);
+	}
+	idle = stage_client(c, 2);
+	must(c, stage_open(idle, 1) == 0 && stage_write(idle, 1, 0, 1, true) == 0, "site 2 holds its file");
+	idle = stage_client(c, 1);
+	must(c, stage_open(idle, 1) == 0, "the host opens it");
+	stage_wait(c, NSEC_SEC);
+	home_warm(c, 0);
+	group_untold = c->hist.file[1].ino;
+	simnet_add_hook(&c->net, &(struct simnet_hook){withhold_group, NULL});
+	heir_finds_takeover(c);
+	keeper_kill(stage_access(c, 1));
+	group_untold = 0;
+	all_disks_fail(c);
+	must(c, stage_write(idle, 1, 0, 1, true) == 0, "P10: the other group goes on");
+	home_end(c, false);
+}
+
 /* The other sites have only the log of a commit to disk 0, and nothing of a later one to disk 1. The successor
  * replays the first and drops it with the second. */
 static void kill_with_logs(struct cluster *c, unsigned epochs)
