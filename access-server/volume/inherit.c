@@ -189,6 +189,7 @@ static void inherit_rows(struct volume *v)
 		(void)result_new(v, ((struct row_result *)rows.row[i])->request, rows.row[i]);
 	handles_inherit(v);
 	gates_inherit(v);
+	loss_reports_inherit(v);
 	locks_inherit(v);
 }
 

@@ -118,6 +118,8 @@ struct vol_req {
 	uint64_t in_epoch;       /* WRITE, FALLOCATE, not 0: only under the lease of this epoch. Otherwise */
 	                         /* -EAGAIN, with the epoch of the lease that it has taken in `attr` */
 	uint64_t seek_end;       /* SEEK, not 0: it may stop at or behind this offset, as if it had found it */
+	nsec_t opened_at;        /* FSYNC of a directory, not 0: when the program opened it. -EIO if a lost */
+	                         /* change has been reported since */
 	bool beside_flushes;     /* WRITE: its client writes on while it waits for a flush (blocks/buffer.c) */
 	struct vol_prefetch prefetch; /* GETATTR, and then READ */
 	uint64_t since_seq;      /* READ: the `seq` of an earlier request of the same system call. The data */

@@ -86,6 +86,7 @@ void vol_free(struct volume *v)
 	HASH_ITER(hh, v->engine.files, f, next)
 		file_destroy(f);
 	gates_fini(v);
+	loss_reports_free(v);
 	fronts_fini(v);
 	inherit_fini(v);
 	deleg_fini(v);

@@ -28,6 +28,7 @@ enum row_kind {
 	ROW_UNDO,
 	ROW_NBD_CLIENT, /* only at level 27: 0.2.0 cannot take over a ledger that has one */
 	ROW_LOST_GROUP, /* only from level 29 on */
+	ROW_LOSS_REPORT, /* only from level 29 on */
 	ROW_KINDS,
 };
 
@@ -103,7 +104,8 @@ struct entry_sums {
 
 struct row_handle {
 	uint64_t id, ino;
-	uint16_t read_only, lost, sync_fails, unused;
+	uint16_t read_only, lost, sync_fails;
+	uint16_t change_lost; /* only from level 29 on */
 };
 
 /* What a request that must not run twice has done, until the program has its answer. */
@@ -119,6 +121,12 @@ struct row_error {
 	uint64_t ino;
 	int32_t rc;
 	uint32_t told; /* a close has reported it */
+};
+
+/* An fsync has reported a lost change of this directory, at that time of the machine's boot clock. */
+struct row_loss_report {
+	uint64_t ino;
+	int64_t at;
 };
 
 struct row_lock {

@@ -48,7 +48,7 @@ TESTS = [
             soak("metadata-random", "400 new sequences of metadata calls beside a local file system, and ten kills",
                  words="--seed {seed} --rounds 100 --kills 10")),
     *script("posix/posix.py", full("posix", 70, limit=1200, megabytes=1700)),
-    *script("posix/durable.py", quick("durable", 8, "P1", megabytes=1000)),
+    *script("posix/durable.py", quick("durable", 14, "P1", megabytes=1000)),
     *script("posix/two_sites.py", quick("two_sites", 30, "P3")),
     *script("posix/read_ahead.py", quick("read_ahead", 6, "P3", needs="qemu-io", megabytes=1000)),
     *script("posix/programs.py", full("programs", 50, megabytes=1600)),

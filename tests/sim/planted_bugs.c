@@ -576,6 +576,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_PURGED_READ), BY_SCENARIO("s19-own")},
         {"any-group-lost", "L6: after a restart a loss fails the idle disks of other groups",
          BUGS(VOLUME_BUG_ANY_GROUP_LOST), BY_SCENARIO("l6-other-group")},
+        {"one-handle-told", "P1: only one handle reports a lost change of a name",
+         BUGS(VOLUME_BUG_ONE_HANDLE_TOLD), BY_SCENARIO("p1-lost-for-all")},
         {"told-one", "P1: of two fsyncs that wait, one confirms a rename that is lost",
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",

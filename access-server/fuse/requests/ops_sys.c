@@ -1,6 +1,8 @@
 /* The kernel's requests on names and attributes: copies them into calls, on the thread that read them. */
 #include "access-server/fuse/fs_internal.h"
 
+#include "common/base/clock.h"
+
 #include <time.h>
 
 #include "common/base/mem.h"
@@ -184,10 +186,12 @@ static void op_create(fuse_req_t fuse, fuse_ino_t dir, const char *name, mode_t 
 	call_post(c, reply_create);
 }
 
-/* Reading a directory needs no handle: cookies are stable, and changes are seen at once. */
+/* Reading a directory needs no handle: cookies are stable, and changes are seen at once. An fsync has to know
+ * when the directory was opened, so that time is what the kernel keeps. */
 static void op_opendir(fuse_req_t fuse, fuse_ino_t dir, struct fuse_file_info *fi)
 {
 	(void)dir;
+	fi->fh = (uint64_t)clock_boottime();
 	fuse_reply_open(fuse, fi);
 }
 
@@ -201,9 +205,11 @@ static void op_releasedir(fuse_req_t fuse, fuse_ino_t dir, struct fuse_file_info
 /* The names of new files may not be in the catalog yet. */
 static void op_fsyncdir(fuse_req_t fuse, fuse_ino_t dir, int data, struct fuse_file_info *fi)
 {
+	struct call *c = call_new(fuse, VOL_FSYNC, dir, 0);
+
 	(void)data;
-	(void)fi;
-	call_post(call_new(fuse, VOL_FSYNC, dir, 0), reply_none);
+	c->req.opened_at = (nsec_t)fi->fh;
+	call_post(c, reply_none);
 }
 
 static void op_readdir(fuse_req_t fuse, fuse_ino_t dir, size_t size, off_t off,

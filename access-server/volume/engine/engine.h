@@ -272,6 +272,7 @@ struct handle {
 	bool read_only;
 	bool probes;     /* its last read was the first of QEMU's two probes (io/read.c) */
 	bool sync_fails; /* it only reads, and goes on; but data was dropped while it was open */
+	bool change_lost; /* its next fsync reports a lost change of the file's names or attributes */
 	struct row_handle *row; /* NULL: it ends with the process */
 };
 void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets req->out_handle */
@@ -282,6 +283,7 @@ void handle_close(struct volume *v, struct handle *h);
 void handle_lose(struct handle *h);
 void handles_inherit(struct volume *v); /* with the errors that files keep */
 void handles_fail_syncs(struct file *f);
+void handle_set_change_lost(struct handle *h, bool lost);
 void file_count_loss(struct file *f); /* answers that are not delivered yet become -EIO */
 void file_keep_error(struct file *f); /* the next fsync gives -EIO, */
 int file_take_error(struct file *f);  /* ... once */

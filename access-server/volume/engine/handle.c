@@ -3,7 +3,8 @@
 
 static void keep(struct handle *h)
 {
-	const struct row_handle row = {h->id, h->f->ino, h->read_only, h->lost, h->sync_fails, 0};
+	const bool change_lost = h->change_lost && h->f->v->env->levels.cluster >= LEVEL_LOSS_ROWS;
+	const struct row_handle row = {h->id, h->f->ino, h->read_only, h->lost, h->sync_fails, change_lost};
 
 	h->row = ledger_replace(h->f->v->config.ledger, h->row, ROW_HANDLE, &row, sizeof(row));
 }
@@ -32,6 +33,7 @@ void handles_inherit(struct volume *v)
 
 		h->lost = row->lost;
 		h->sync_fails = row->sync_fails;
+		h->change_lost = row->change_lost;
 		h->row = row;
 	}
 	for (size_t i = 0; i < errors.n; i++) {
@@ -118,6 +120,13 @@ void handles_fail_syncs(struct file *f)
 		if (h->row)
 			keep(h);
 	}
+}
+
+void handle_set_change_lost(struct handle *h, bool lost)
+{
+	h->change_lost = lost;
+	if (h->row)
+		keep(h);
 }
 
 void file_count_loss(struct file *f)

@@ -58,10 +58,32 @@ void flush_fail(struct file *f)
 		vol_complete(f->v, req, -EIO);
 }
 
+static void note_loss_told(struct file *f)
+{
+	f->io.loss_told_at = f->v->now;
+	if (!file_regular(f))
+		loss_report_add(f->v, f->ino);
+}
+
+/* True if the request's handle has yet to report a lost change, which the caller then does. */
+static bool takes_lost_change(struct volume *v, const struct vol_req *req)
+{
+	struct handle *h = req->handle ? handle_find(v, req->handle) : NULL;
+
+	if (!h || !h->change_lost)
+		return req->opened_at && loss_reported_since(v, req->ino, req->opened_at);
+	handle_set_change_lost(h, false);
+	return true;
+}
+
 void flush_change_lost(struct file *f)
 {
+	for (struct handle *h = f->engine.handles; h; h = h->next)
+		handle_set_change_lost(h, true);
+	for (struct vol_req *req = f->io.flushing; req; req = rs(req)->next)
+		(void)takes_lost_change(f->v, req);
 	if (f->io.flushing)
-		f->io.loss_told_at = f->v->now;
+		note_loss_told(f);
 	else
 		file_keep_error(f);
 	flush_fail(f);
@@ -83,6 +105,7 @@ bool fsync_try(struct file *f, struct vol_req *req)
 	bool attr = f->inode.size_dirty || f->inode.unrecorded ||
 	            (flush_takes_times(f) && !(req->flags & VOL_F_DSYNC));
 	const struct handle *h = req->handle ? handle_find(f->v, req->handle) : NULL;
+	const bool change_lost = takes_lost_change(f->v, req);
 
 	f->v->stats.flushes++;
 	if (h && h->sync_fails) {
@@ -90,11 +113,11 @@ bool fsync_try(struct file *f, struct vol_req *req)
 		return true;
 	}
 	if (f->engine.error) {
-		f->io.loss_told_at = f->v->now;
+		note_loss_told(f);
 		vol_complete(f->v, req, file_take_error(f));
 		return true;
 	}
-	if (rs(req)->older && rs(req)->since < f->io.loss_told_at) {
+	if (change_lost || (rs(req)->older && rs(req)->since < f->io.loss_told_at)) {
 		vol_complete(f->v, req, -EIO);
 		return true;
 	}

@@ -33,6 +33,7 @@ struct file_io {
 
 struct vol_io {
 	struct vol_req *syncing; /* SYNC requests */
+	struct loss_report *loss_reports; /* by directory, oldest first */
 	uint64_t ahead_bytes;    /* of all that is read ahead */
 	struct remote_ask *remote;
 	uint64_t remote_bytes; /* asked of all holders since */
@@ -41,6 +42,13 @@ struct vol_io {
 	unsigned comparing;                 /* ... and how many have it */
 	struct lent_read *lent;             /* remote_serve.c: reads for other access servers */
 };
+
+/* --- loss_reports.c --- */
+
+void loss_report_add(struct volume *v, uint64_t dir); /* an fsync reports a lost change of it now */
+bool loss_reported_since(struct volume *v, uint64_t dir, nsec_t opened_at);
+void loss_reports_inherit(struct volume *v);
+void loss_reports_free(struct volume *v);
 
 /* --- ops.c, close.c --- */
 
@@ -84,7 +92,8 @@ uint64_t sync_waits_for(const struct vol_req *req); /* the inode that holds up a
 void flush_fail(struct file *f);  /* all that wait get -EIO */
 /* Durable writes and syncs that were not answered begin again, before all that came later. */
 void flush_repeat(struct file *f);
-/* A change of the file or directory may be lost. The fsyncs that wait report that, or else the next one. */
+/* A change of the file or directory may be lost. The fsyncs that wait report that, or else the next one, and
+ * so does each handle that is open. */
 void flush_change_lost(struct file *f);
 void sync_submit(struct volume *v, struct vol_req *req);
 void vol_sync_check(struct volume *v);

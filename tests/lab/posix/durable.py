@@ -11,6 +11,7 @@ usage: durable.py BINDIR DIRECTORY
 """
 
 import contextlib
+import errno
 import mmap
 import multiprocessing
 import os
@@ -150,6 +151,34 @@ def names(cluster, here):
     os.close(directory)
 
 
+def lost_name(cluster, here):
+    """A site is without the catalog until its session has ended. Each handle of the directory reports the loss."""
+    own = f"{here}/own"
+    handles = [os.open(own, os.O_RDONLY) for _ in range(2)]
+    for i in range(200):
+        os.symlink("x", f"{own}/link{i}")
+    os.fsync(handles[0])
+    with contextlib.ExitStack() as stack:
+        with stopped(cluster.of("hint")):
+            for name in ("sent", "lost"):       # one message is under way at a time
+                os.symlink("x", f"{own}/{name}")
+                time.sleep(0.1)
+            stack.enter_context(stopped(cluster.of("access", cluster.sites[0])))
+        if "lost" in os.listdir(f"{cluster.mount(cluster.sites[1])}/own"):
+            raise Failure("the name has reached the catalog")
+    for n, fd in enumerate(handles):
+        try:
+            os.fsync(fd)
+        except OSError as e:
+            if e.errno != errno.EIO:
+                raise
+        else:
+            raise Failure(f"handle {n} of a directory hides a lost name")
+        os.close(fd)
+    os.fsync(fd := os.open(own, os.O_RDONLY))
+    os.close(fd)
+
+
 def dirty_mappings(here, there):
     """Files that another site wrote, so that they are dirtied under a shared lease."""
     os.mkdir(f"{there}/mapped")
@@ -218,6 +247,7 @@ def test(cluster):
     here, there = (cluster.mount(site) for site in cluster.sites[:2])
     data(cluster, here, there)
     names(cluster, here)
+    lost_name(cluster, here)
     stop_with_stores(cluster, here, there)
     stop_with_mappings(cluster, there, cluster.mount(cluster.sites[2]))
 

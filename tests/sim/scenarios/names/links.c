@@ -82,6 +82,46 @@ void scenario_p1_moved_twice(struct cluster *c)
 	stage_end(c);
 }
 
+void shape_creates_latest(struct shape *s)
+{
+	shape_creates_cached(s);
+	s->old_programs = s->upgrade = false;
+}
+
+static int sync_root(struct client *cl, nsec_t opened_at)
+{
+	cl->req = (struct vol_req){.op = VOL_FSYNC, .ino = FILE_ROOT, .opened_at = opened_at};
+	return stage_submit(cl);
+}
+
+/* Two programs have a file and its directory open, and sync one after the other. With odd seeds the access
+ * server restarts in between. */
+void scenario_p1_lost_for_all(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *also = stage_client(c, 1), *b = stage_client(c, 2);
+	const nsec_t opened_at = a->n->env.now(&a->n->env);
+
+	a->read_only = also->read_only = true;
+	stage_expect(c, stage_open(a, 1) == 0 && stage_open(also, 1) == 0, "open");
+	held_take_files(c, a);
+	stage_expect(c, stage_link_other(a, 1, 7) == 0, "a second name");
+	stage_wait(c, NSEC_SEC / 5);
+	stage_drop(c, MSG_TYPE_op_creates, a->n->id, 0);
+	stage_expect(c, stage_unlink_other(a, 7) == 0, "it is removed, unheard");
+	stage_cut_hints(c, a->n->id, true);
+	stage_expect(c, stage_lookup_file(b, 2) == 0, "that is lost");
+	stage_lift(c);
+	stage_cut_hints(c, a->n->id, false);
+	stage_expect(c, sync_root(a, opened_at) == -EIO && stage_sync(a, 1) == -EIO, "P1: one hears of it");
+	if (c->shape.seed % 2)
+		keeper_kill(a->n);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, sync_root(also, opened_at) == -EIO, "P1: so does the other, from the directory");
+	stage_expect(c, stage_sync(also, 1) == -EIO, "P1: and from the file");
+	stage_expect(c, sync_root(a, a->n->env.now(&a->n->env)) == 0, "a new handle has lost nothing");
+	stage_end(c);
+}
+
 /* A program writes a new file and renames it over the old one, without an fsync. The data does not reach core
  * servers before the site dies, though the catalog hears everything. */
 void scenario_p4_replaced(struct cluster *c)
