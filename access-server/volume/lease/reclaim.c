@@ -11,9 +11,23 @@
 #include "access-server/volume/lease/machine.h"
 
 #define ASK_AGAIN (50 * NSEC_MSEC)
-#define TAKEN "taken by another after the session ended"
 
 /* --- what a refusal costs --- */
+
+/* The catalog names whoever had the file last, which may be this server. */
+static server_id_t taker(const struct file *f, const struct msg_r_lease *r)
+{
+	return r->taken_by == f->v->config.server ? 0 : r->taken_by;
+}
+
+static const char *refusal_text(const struct file *f, unsigned status, server_id_t by)
+{
+	if (status != STATUS_STALE)
+		return by ? "taken by another after the session ended" : "refused after the session ended";
+	if (f->names.in_doubt || f->names.inherited_lost)
+		return "the session ended before the catalog had confirmed the new file, which is gone";
+	return "deleted while this server had no session";
+}
 
 /* True if the catalog had this server as the holder, in f->lease.epoch. */
 static bool has_epoch(const struct file *f)
@@ -120,12 +134,15 @@ static void see_release(struct file *f, const struct msg_r_lease *r)
 
 static void refused(struct file *f, const struct msg_r_lease *r)
 {
+	const server_id_t by = taker(f, r);
+	const char *why = refusal_text(f, r->status, by);
+
 	if (has_epoch(f) && f->lease.given == GIVEN_PERHAPS)
 		see_release(f, r);
 	if (has_epoch(f))
-		end_epoch(f, TAKEN, r->taken_by);
+		end_epoch(f, why, by);
 	else
-		lose(f, f->lease.role == RECLAIM_READER, TAKEN, r->taken_by);
+		lose(f, f->lease.role == RECLAIM_READER, why, by);
 	cache_invalidate(f);
 	ask_for_rest(f);
 }
@@ -189,9 +206,11 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	if (m->type != MSG_TYPE_r_lease || m->r_lease.status != STATUS_OK ||
 	    (has_epoch(f) &&
 	     (m->r_lease.epoch != f->lease.epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
+		const server_id_t by = m->type == MSG_TYPE_r_lease ? taker(f, &m->r_lease) : 0;
+
 		if (m->type == MSG_TYPE_r_lease)
 			see_release(f, &m->r_lease);
-		lease_lost(f, TAKEN, m->type == MSG_TYPE_r_lease ? m->r_lease.taken_by : 0);
+		lease_lost(f, refusal_text(f, m->r_status.status, by), by);
 		locks_reclaimed(f);
 		return;
 	}

@@ -147,6 +147,33 @@ void scenario_a15_held(struct cluster *c)
 	stage_end(c);
 }
 
+/* The host is cut off with a new file, and with odd seeds restarts. Nobody else has had that file. */
+void scenario_p5_unentered(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+	struct vol_loss loss;
+	uint32_t file;
+
+	stage_expect(c, stage_make(a) == 0, "make");
+	stage_wait(c, NSEC_SEC);
+	file = c->hist.files;
+	stage_expect(c, stage_look_for(a, file) == -ENOENT, "no such name");
+	stage_drop(c, MSG_TYPE_op_creates, a->n->id, 0);
+	stage_expect(c, stage_make(a) == 0 && stage_write(a, file, 0, 4, false) == 0, "make, unheard");
+	c->hist.file[file].gone = true;
+	stage_cut_hints(c, a->n->id, true);
+	if (c->shape.seed % 2)
+		keeper_kill(a->n);
+	stage_expect(c, stage_lookup_file(b, file) == -ENOENT, "its session ends");
+	stage_lift(c);
+	stage_cut_hints(c, a->n->id, false);
+	stage_expect(c, stage_write(a, file, 0, 4, false) == -EIO, "P1: the handle fails");
+	stage_expect(c, vol_get_loss(a->n->volume, c->hist.file[file].ino, &loss), "the loss is recorded");
+	stage_stop_if_failed(c);
+	stage_expect(c, !loss.by && strstr(loss.why, "new file"), "no other host is blamed");
+	stage_end(c);
+}
+
 /* A write that waits for space is tried again in every tick, and the flush of its file is looked at with it. */
 void scenario_p8_unentered(struct cluster *c)
 {
