@@ -249,6 +249,9 @@ void recover_again(struct file *f)
 		drain_start(f);
 		return;
 	}
+	/* An earlier call has begun this, and repair_turn() delays it. It must not become a release. */
+	if (f->lease.phase == PHASE_IDLE && f->lease.again && f->lease.recalled)
+		return;
 	f->lease.again = f->lease.phase == PHASE_IDLE && f->lease.mode == LEASE_EXCLUSIVE && !f->lease.recalled;
 	lease_release(f, LEASE_NONE);
 }
