@@ -74,6 +74,7 @@
 #define LEVEL_HELD_SIZES 29     /* an access server tells the sizes of the files that it holds */
 #define LEVEL_DELETED_USE 29    /* op_use with USE_LOOK says that a deleted file is open */
 #define LEVEL_LOSS_ROWS 29      /* the ledger names what a loss concerns: common/ledger/rows.h */
+#define LEVEL_LOG_UNREADABLE 29 /* a holder reports a bad log that has no home: LOG_WAITS_UNREADABLE */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 #define LEVEL_REBUILD_PLANS 29  /* the leader's summary has `rebuilds` */
 

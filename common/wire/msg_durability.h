@@ -16,8 +16,8 @@
 #define DURABILITY_FIELDS(X) \
 	X(u32, settings, 27) X(u64, group, 27) X(u32, lag_ms, 27) X(u8, log, 27) X(u8, home, 27)
 
-/* Why a recovery could not decide the log. */
-enum log_wait { LOG_WAITS_NOT, LOG_WAITS_SILENT, LOG_WAITS_BLANK, LOG_WAITS_BAD_PAGE };
+/* Why a recovery could not decide the log. UNREADABLE: it has met a bad page, although it needed no home. */
+enum log_wait { LOG_WAITS_NOT, LOG_WAITS_SILENT, LOG_WAITS_BLANK, LOG_WAITS_BAD_PAGE, LOG_WAITS_UNREADABLE };
 
 /* waits: enum log_wait. writer: ... while a program has the file open for writing. */
 #define MSG_Q_DURABILITY(X) OP_FIELDS(X) X(u64, ino) X(u8, waits) X(u8, writer)

@@ -218,6 +218,8 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good);
 	if (rb->no == BLOCK_LOG) /* reading it fails then */
 		c->may_lose = r->f->recovery.accept;
+	if (rb->no == BLOCK_LOG && c->may_lose) /* the operator has given up those that are away */
+		c->spare &= (uint8_t)rb->known;
 	c->closed = r->f->lease.epoch;
 	c->done = on_copied;
 	c->ctx = r;

@@ -61,6 +61,8 @@ enum log_wait rec_log_waits(struct recovery *r)
 {
 	if (!r->f->recovery.log || !block_of(r, BLOCK_LOG)->waits)
 		return LOG_WAITS_NOT;
+	if (r->log.bad && !home(r) && r->f->v->env->levels.cluster >= LEVEL_LOG_UNREADABLE)
+		return LOG_WAITS_UNREADABLE;
 	if (r->log.bad)
 		return LOG_WAITS_BAD_PAGE;
 	return rec_log_confirmed(r, slots_in(r, REC_BLANK)) ? LOG_WAITS_BLANK : LOG_WAITS_SILENT;
@@ -124,9 +126,11 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = rpc->ctx;
 	struct rec_log *l = &r->log;
 	const struct msg_read_reply *reply = &m->read_reply;
+	/* A new disk may have got a copy in this recovery, but serves no read before it is closed. */
+	const bool blank = reply->status == STATUS_UNKNOWN && r->f->recovery.accept;
 	uint8_t *pages;
 
-	if (reply->status != STATUS_BAD_PAGE &&
+	if (reply->status != STATUS_BAD_PAGE && !blank &&
 	    (reply->status != STATUS_OK || reply->off != l->at || reply->len != rpc->m.read.len ||
 	     !version_eq(reply->version, rpc->m.read.min)))
 		return false;

@@ -257,7 +257,7 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
  * ended, ask again soon. */
 int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg *op);
 void takeovers_asked(struct hint *h, const struct msg_q_durability *q); /* may propose a timed takeover */
-/* True if a recovery has met a bad page in a log that a restore has listed, and that so has no home. */
+/* True if a recovery has met a bad page in a log that has no home, after a takeover or a restore. */
 bool takeovers_cannot_help(struct hint *h, const struct catalog_log *log);
 void takeovers_tick(struct hint *h, nsec_t now); /* needs no timer: heartbeats bring it */
 void takeovers_drop(struct hint *h);

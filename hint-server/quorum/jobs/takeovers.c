@@ -20,7 +20,7 @@ struct home_server {
 struct stuck_log {
 	UT_hash_handle hh;
 	uint64_t ino, epoch;
-	enum log_state state;
+	enum log_wait why;
 	nsec_t at;
 };
 
@@ -158,7 +158,7 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 	}
 	found.writer = writer ? writer->id : 0;
 	if (stuck && stuck->epoch == log->epoch)
-		found.state = stuck->state;
+		found.state = stuck->why == LOG_WAITS_BLANK ? LOG_HOME_BLANK : LOG_BAD_PAGE;
 	else if (home_is_new(h, &i, log->home, found.server))
 		found.state = LOG_HOME_BLANK;
 	else if (found.silent > SERVES_WITHIN)
@@ -166,15 +166,18 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 	return found;
 }
 
+/* A plain bad page may have been reported before the takeover that gets around it. */
 bool takeovers_cannot_help(struct hint *h, const struct catalog_log *log)
 {
 	const struct stuck_log *stuck = stuck_find(&h->leader->jobs.takeovers, log->ino);
 	struct catalog_stats stats;
 	bool restored;
 
+	if (!stuck || stuck->epoch != log->epoch || log->home)
+		return false;
 	catalog_get_stats(h->catalog, &stats);
 	restored = log->epoch == incarnation_first_epoch(stats.incarnation);
-	return restored && stuck && stuck->epoch == log->epoch && stuck->state == LOG_BAD_PAGE;
+	return stuck->why == LOG_WAITS_UNREADABLE || (restored && stuck->why == LOG_WAITS_BAD_PAGE);
 }
 
 /* --- the entry --- */
@@ -206,7 +209,7 @@ int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg 
 	return ending ? -EAGAIN : (int)(len / TAKEOVER_FILE_BYTES);
 }
 
-static void note_stuck(struct hint *h, const struct catalog_log *log, enum log_state state)
+static void note_stuck(struct hint *h, const struct catalog_log *log, enum log_wait why)
 {
 	struct takeovers *t = &h->leader->jobs.takeovers;
 	struct stuck_log *s = stuck_find(t, log->ino);
@@ -217,7 +220,7 @@ static void note_stuck(struct hint *h, const struct catalog_log *log, enum log_s
 		HASH_ADD(hh, t->stuck, ino, sizeof(s->ino), s);
 	}
 	s->epoch = log->epoch;
-	s->state = state;
+	s->why = why;
 	s->at = hint_now(h);
 }
 
@@ -229,8 +232,8 @@ void takeovers_asked(struct hint *h, const struct msg_q_durability *q)
 
 	if (q->waits == LOG_WAITS_NOT || !catalog_log(h->catalog, q->ino, &log))
 		return;
-	if (q->waits == LOG_WAITS_BLANK || q->waits == LOG_WAITS_BAD_PAGE)
-		note_stuck(h, &log, q->waits == LOG_WAITS_BLANK ? LOG_HOME_BLANK : LOG_BAD_PAGE);
+	if (q->waits >= LOG_WAITS_BLANK && q->waits <= LOG_WAITS_UNREADABLE)
+		note_stuck(h, &log, (enum log_wait)q->waits);
 	if (!q->writer || !log.home)
 		return;
 	if (!catalog_group(h->catalog, log.group, &g) || !g.takeover_s)

@@ -38,7 +38,7 @@ void scenario_l11_rotten(struct cluster *c)
 {
 	struct restorer *r = lose_catalog(c);
 
-	rot_logs(c);
+	rot_logs(c, 1);
 	must(c, restorer_restore(r), "the catalog is restored");
 	waits(c, 2);
 	for (unsigned tries = 0; tries < 10 && !vm_await(2 * NSEC_SEC); tries++)

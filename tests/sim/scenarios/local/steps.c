@@ -184,13 +184,13 @@ static bool is_log(void *ctx UNUSED, const uint8_t *page)
 	return memcmp(page, "dilg", 4) == 0; /* intent_log.c */
 }
 
-void rot_logs(struct cluster *c)
+void rot_logs(struct cluster *c, unsigned site)
 {
-	struct node *home = stage_core(c, 1, 0);
+	struct node *core = stage_core(c, site, 0);
 
 	stage_wait(c, 40 * NSEC_SEC); /* until a checkpoint has them in the data file */
-	home->rotted = true;
-	must(c, sim_disk_rot_if(home->disk, "data", is_log, NULL) > 0, "the log rots");
+	core->rotted = true;
+	must(c, sim_disk_rot_if(core->disk, "data", is_log, NULL) > 0, "the log rots");
 }
 
 /* --- the end --- */

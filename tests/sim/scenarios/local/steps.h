@@ -31,8 +31,8 @@ void take_over(struct cluster *c);
 void starts(struct cluster *c, unsigned site);                /* the guest, without a takeover */
 void starts_by_takeover(struct cluster *c, unsigned site);    /* ... or only after one, which drops something */
 void waits(struct cluster *c, unsigned site);                 /* it begins to start */
-void rot_logs(struct cluster *c);                             /* those in site 1 */
-void give_up_rotten_logs(struct cluster *c); /* after a restore they have no home, and so no takeover */
+void rot_logs(struct cluster *c, unsigned site);
+void give_up_rotten_logs(struct cluster *c); /* those without a home, after a takeover or a restore */
 server_id_t replica_of(struct cluster *c, uint32_t file, uint64_t block, unsigned site); /* 0: none */
 
 /* --- writes and copies that do not arrive --- */

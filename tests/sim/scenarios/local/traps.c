@@ -460,8 +460,32 @@ void scenario_l7(struct cluster *c)
 	withhold((struct withheld){.file = 0, .parts = DATA, .sites = ANYWHERE});
 	commit_at_home(c);
 	stage_crash(c, HOST, true);
-	rot_logs(c);
+	rot_logs(c, 1);
 	starts_by_takeover(c, 2);
+	home_end(c, true);
+}
+
+/* Only site 2 has the end of the log, with a bad page. The home is away, or with odd seeds blank. */
+void scenario_l7_last_copy(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	withhold((struct withheld){.file = 0, .parts = DATA, .sites = ANYWHERE});
+	withhold((struct withheld){.file = 0, .parts = LOG, .sites = 1 << 3});
+	commit(c, 0, 1);
+	stage_wait(c, 3 * HALF_TRIP);
+	stage_crash(c, HOST, true);
+	rot_logs(c, 2);
+	if (c->shape.seed % 2)
+		stage_replace_disk(c, cluster_core_id(1, 0));
+	else
+		stage_crash(c, cluster_core_id(1, 0), true);
+	withhold_nothing();
+	waits(c, 2);
+	take_over(c);
+	must(c, !vm_await(5 * NSEC_SEC), "P14: a takeover accepts no other loss");
+	for (unsigned tries = 0; tries <= VM_DISKS && !vm_await(6 * NSEC_SEC); tries++)
+		give_up_rotten_logs(c);
+	must(c, vm_state() == VM_RUNS && vm_counts().dropped > 0, "P8: the guest starts without that commit");
 	home_end(c, true);
 }
 
