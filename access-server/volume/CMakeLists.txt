@@ -25,7 +25,7 @@ dc_library(dc_volume
 	io/again.c io/close.c io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
 	io/loss_reports.c
 	io/remote_read.c io/remote_serve.c io/remote_serve_data.c io/scan_op.c io/seek.c io/truncate.c
-	io/changes.c io/lift.c io/read_ahead.c io/write.c
+	io/changes.c io/lift.c io/passive_stat.c io/read_ahead.c io/write.c
 	lease/ahead.c lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
 	lease/recall.c lease/reclaim.c lease/release.c lease/release_batch.c lease/resume.c lease/stale_report.c
 	lease/trim_shared.c lease/uses.c

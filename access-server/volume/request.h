@@ -37,6 +37,8 @@ enum vol_flags {
 	VOL_F_NEEDS_LEASE = 1 << 18,  /* READ: the data will be reused without revalidation, as by mmap(2) */
 	VOL_F_UNDO = 1 << 16,         /* SETATTR of the size: roll back a failed extending write. Truncates */
 	                              /* only if the file still has the size `len` */
+	VOL_F_PASSIVE = 1 << 21,      /* LOOKUP, GETATTR: an absent writer keeps its session and its file, */
+	                              /* and the answer may be `inexact` */
 
 	/* for a front end whose clients can fail over to another server */
 	VOL_F_CLAIM = 1 << 19,     /* SETLK: take over the owner's lock from another server; -ESTALE if */
@@ -148,6 +150,8 @@ struct vol_req {
 	bool no_cache;           /* READ, WRITE: do not cache this data; no invalidation would follow */
 	bool remote;             /* another server has the write lease. READ: it may be changing this data. */
 	                         /* With `attr`: each READ will cost a round trip to that server */
+	bool inexact;            /* GETATTR with VOL_F_PASSIVE: size and times have what was synced, and are */
+	                         /* only to be shown. Never while this server has a handle of the file */
 	bool privs_cleared;      /* the change removed setuid, setgid or file capabilities */
 	uint64_t seq;            /* sequence number of the request; set by vol_submit() */
 	uint64_t as_of_seq;      /* READ without a lease: `out` and `attr` are at least as new as the request */

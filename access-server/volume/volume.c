@@ -1,6 +1,7 @@
 /* Entry points: dispatch of operations and messages, the tick, the session's events. */
 #include "access-server/volume/evidence.h"
 #include "access-server/volume/inspect_local.h"
+#include "access-server/volume/io/passive_stat.h"
 #include "access-server/volume/top.h"
 #include "common/config/keys.h"
 #include "common/topology/capacity.h"
@@ -193,7 +194,7 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	req->out_len = req->seek_off = req->replaced_ino = req->exchanged_ino = 0;
 	req->replaced_state = 0;
 	req->attr_valid = req->entry_valid = 0;
-	req->keep_cache = req->remote = false;
+	req->keep_cache = req->remote = req->inexact = false;
 	req->seq = ++v->last_seq;
 	req->as_of_seq = 0;
 	if (req->op == VOL_WRITE)
@@ -235,6 +236,8 @@ static void interrupt(struct volume *v, struct vol_req *req)
 	if (s->f && (req_call_interrupt(v, req) || remote_interrupt(v, req) || leaseless_interrupt(s->f, req)))
 		return;
 	if (s->f && (read_interrupt(s->f, req) || scan_op_interrupt(s->f, req)))
+		return;
+	if (s->f && passive_stat_interrupt(s->f, req))
 		return;
 	if (!names_interrupt(v, req))
 		locks_interrupt(v, req);

@@ -8,6 +8,7 @@
 #include "access-server/volume/io/remote.h"
 #include "access-server/volume/names/deleg.h"
 #include "access-server/volume/io/leaseless.h"
+#include "access-server/volume/io/passive_stat.h"
 #include "access-server/volume/locks/lock_table.h"
 #include "access-server/volume/recovery/recovery_run.h"
 
@@ -416,6 +417,19 @@ static enum wait_reason not_durable(struct file *f, const struct vol_req *req, s
 	return deleg_of(f->v)->queue ? for_leader(f->v, WAIT_WRITEBACK, c) : WAIT_UNKNOWN;
 }
 
+static enum wait_reason for_passive_stat(struct file *f, const struct vol_req *req, struct wait_culprits *c)
+{
+	server_id_t blank[REPLICAS];
+	const enum wait_reason reason = passive_stat_waits(f, req, blank);
+
+	if (reason != WAIT_RECOVERY)
+		return reason == WAIT_UNKNOWN ? reason : for_leader(f->v, reason, c);
+	for (unsigned i = 0; i < REPLICAS; i++)
+		blame(c, blank[i], "blank");
+	blame_asked(c, f);
+	return reason;
+}
+
 /* A request that is in no queue belongs to an operation that runs. */
 static enum wait_reason running(struct file *f, const struct vol_req *req, struct wait_culprits *c)
 {
@@ -433,7 +447,7 @@ static enum wait_reason running(struct file *f, const struct vol_req *req, struc
 			return WAIT_HOLDER;
 		}
 	if (!remote_asked_of(f->v, req))
-		return WAIT_UNKNOWN;
+		return for_passive_stat(f, req, c);
 	blame(c, remote_asked_of(f->v, req), "");
 	return WAIT_HOLDER;
 }

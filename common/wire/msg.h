@@ -118,8 +118,8 @@
 /* Questions to the catalog (catalog_requests.h). The leader answers them. */
 #define MSG_QUERIES(M) \
 	MSG_PROJECT_QUERIES(M) MSG_DURABILITY_QUERIES(M) MSG_SNAPSHOT_QUERIES(M) \
-	M(q_lookup, 80, MSG_DIR_NAME) /* -> r_inode */ \
-	M(q_inode, 81, MSG_INO) /* -> r_inode */ \
+	M(q_lookup, 80, MSG_Q_LOOKUP) /* -> r_inode */ \
+	M(q_inode, 81, MSG_Q_INODE) /* -> r_inode or r_lease */ \
 	M(q_readdir, 82, MSG_READDIR) /* -> r_dirents; "." and ".." come first, next 0 at the end */ \
 	M(q_readlink, 83, MSG_INO) /* -> r_bytes */ \
 	M(q_getxattr, 84, MSG_INO_NAME) /* -> r_bytes */ \

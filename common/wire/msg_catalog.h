@@ -26,7 +26,11 @@
 
 #define MSG_OP(X) OP_FIELDS(X)
 #define MSG_STATFS(X) OP_FIELDS(X) X(u64, ino, 26)
-#define MSG_DIR_NAME(X) OP_FIELDS(X) X(u64, dir) X(span, name)
+/* passive: the question does not end the lapsed session of the file's holder. A lookup is then answered as for
+ * an unclean file. For both kinds of file, q_inode gets an r_lease that grants nothing, and has `told` and
+ * `quorums`. INODE_CLEAN in it says that the holder has not written. */
+#define MSG_Q_LOOKUP(X) OP_FIELDS(X) X(u64, dir) X(span, name) X(u8, passive, 29)
+#define MSG_Q_INODE(X) OP_FIELDS(X) X(u64, ino) X(u8, passive, 29)
 #define MSG_INO(X) OP_FIELDS(X) X(u64, ino)
 #define MSG_INO_NAME(X) OP_FIELDS(X) X(u64, ino) X(span, name)
 #define MSG_READDIR(X) OP_FIELDS(X) X(u64, dir) X(u64, cookie) X(u32, bytes_max)

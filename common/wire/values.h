@@ -30,6 +30,7 @@ enum read_flags {
 	READ_BACKGROUND = 4, /* nobody waits for it; from LEVEL_PARTS on */
 	READ_UNCHECKED = 8,  /* only the reader checks the pages' sums; from LEVEL_UNCHECKED on */
 	READ_STAMPS = 16,    /* from LEVEL_SNAPSHOTS on */
+	READ_RANK = 32,      /* BUSY unless `closed` is of the version read; from LEVEL_PASSIVE_STAT on */
 };
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
 /* What a server does with a file, the strongest first: a request of level 25 counts as a write (trap A9). */

@@ -125,7 +125,7 @@ struct read_state {
 	struct origin from;
 	uint64_t epoch;
 	struct version min;
-	bool repair;
+	bool repair, rank;
 	enum priority priority;
 	nsec_t due;               /* parked: it is given up; reading: its sender is told of progress */
 	struct read_state *prev, *next;

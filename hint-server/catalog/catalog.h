@@ -174,6 +174,8 @@ bool catalog_repeated(struct catalog *c, const struct msg *op, struct catalog_re
  * total is the sum last registered / copies, free 0) are for the caller to refine. q_lookup knows
  * "." and "..", q_readdir lists them first. */
 MUST_CHECK int catalog_query(struct catalog *c, const struct msg *q, struct catalog_reply *reply);
+/* Answers a passive q_inode about a file whose writer is absent. False: it needs the usual answer. */
+bool catalog_query_passive(struct catalog *c, const struct msg *q, struct catalog_reply *reply);
 
 /* --- where replicas are to go --- */
 

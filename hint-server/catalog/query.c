@@ -361,3 +361,19 @@ int catalog_query(struct catalog *c, const struct msg *q, struct catalog_reply *
 	reply->m.r_status.status = (uint16_t)status;
 	return c->rc;
 }
+
+/* A file whose loss is accepted may never have enough replicas again, and a damaged one gives an error. */
+bool catalog_query_passive(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
+{
+	struct msg_r_lease *r = &reply->m.r_lease;
+	struct inode i;
+
+	if (!inode_load(c, q->q_inode.ino, &i) || i.flags & INO_DAMAGED || accept_asked(c, i.ino))
+		return false;
+	reply_start(reply, MSG_TYPE_r_lease, q, STATUS_OK);
+	reply_lease(r, &i);
+	r->quorums = quorums_load(c, &i);
+	if (i.holder && i.flags & INO_UNWRITTEN)
+		r->state |= INODE_CLEAN;
+	return true;
+}

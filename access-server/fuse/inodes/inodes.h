@@ -29,6 +29,7 @@ struct known {
 	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
 	struct told_name *names;     /* told_names_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
+	bool exact;                  /* that size is certainly not from a passive stat (size_uv.c) */
 	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
 	pid_t changer;
 	pid_t reader;                /* remote_read_sys.c: asked for attributes last, to read */

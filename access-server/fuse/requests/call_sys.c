@@ -152,6 +152,7 @@ static void deliver_call(struct letter *letter)
 	c->req.done = on_done;
 	if (size_asked(c))
 		return;
+	size_allow_passive(c);
 	size_changer(c);
 	look_begins(c);
 	pages_begin(c);

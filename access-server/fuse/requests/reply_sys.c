@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "access-server/fuse/device/caller.h"
+#include "access-server/volume/wait.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -148,6 +149,40 @@ static void set_size(struct call *c, struct known *k, uint64_t size)
 	append_reset(k);
 }
 
+static void send_open(struct call *c)
+{
+	if (reply_error(c) || fuse_reply_open(c->fuse, &c->fi) == -ENOENT)
+		call_close_handle(c->fs, c->req.ino, c->req.out_handle);
+}
+
+static void on_size_corrected(struct call *getattr)
+{
+	struct call *c = getattr->open;
+
+	if (getattr->req.rc == 0)
+		size_corrected(getattr);
+	c->fuse = getattr->fuse;
+	c->req.rc = getattr->req.rc;
+	send_open(c);
+	call_finish(c);
+}
+
+/* Mappings, splices and asynchronous reads use the kernel's size without asking. A GETATTR through the new
+ * handle recovers the file, and ends when the kernel has its size. The OPEN stays unfinished meanwhile, so that
+ * a successor finds its handle. */
+static void correct_size(struct call *c)
+{
+	struct call *getattr = call_new(c->fuse, VOL_GETATTR, c->req.ino, 0);
+
+	getattr->req.handle = c->req.out_handle;
+	getattr->open = c;
+	c->fuse = NULL;
+	c->submitted = false;
+	c->deferred = true;
+	vol_unpark(c->fs->volume, &c->req);
+	call_continue(getattr, on_size_corrected);
+}
+
 void reply_open(struct call *c)
 {
 	struct known *k;
@@ -155,13 +190,15 @@ void reply_open(struct call *c)
 	if (reply_error(c))
 		return;
 	fill_open(c);
-	k = c->req.flags & VOL_F_TRUNC ? known_find(c->fs, c->req.ino) : NULL;
-	if (k) {
+	k = known_find(c->fs, c->req.ino);
+	if (k && c->req.flags & VOL_F_TRUNC) {
 		known_set_type(k, S_IFREG); /* it may be adopted */
 		set_size(c, k, 0);
+	} else if (k && !k->exact) {
+		correct_size(c);
+		return;
 	}
-	if (fuse_reply_open(c->fuse, &c->fi) == -ENOENT)
-		call_close_handle(c->fs, c->req.ino, c->req.out_handle);
+	send_open(c);
 }
 
 void reply_attr(struct call *c)

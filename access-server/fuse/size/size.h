@@ -26,6 +26,7 @@ void size_close(struct fs *fs, void (*closed)(struct fs *fs)); /* after the moun
 void size_free(struct fs *fs);
 nsec_t size_watch(struct fs *fs, nsec_t now);
 bool size_asked(struct call *c);                 /* true if an asker sent it: it has been answered */
+void size_allow_passive(struct call *c);         /* a call arrived: sets VOL_F_PASSIVE where that is safe */
 /* A call arrived; if it has the inode's lock, earlier callers are through. */
 void size_changer(struct call *c);
 void size_changed(struct call *c);               /* a call was answered */
@@ -37,6 +38,7 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a);
 /* To be called for attributes that go to the kernel; replaces them by newer ones. */
 void size_told(struct call *c, struct msg_r_inode *a);
 void size_introduce(struct call *c, struct msg_r_inode *a); /* the same, and the kernel counts a lookup */
+void size_corrected(struct call *c);             /* the GETATTR of an open is done: sets known.exact */
 /* A write was answered, and the kernel believes that it ended there. */
 void size_written(struct call *c, uint64_t end);
 void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */

@@ -16,7 +16,11 @@
  * - If the file was written or cut here a moment ago, the caller may not have woken up yet. It would set an
  *   older size again, so the asker waits for the inode's lock.
  * - While a write that extends the file is waiting, the kernel takes no size at all. It may wait for space for
- *   ever, so after a second the answers leave in any case. */
+ *   ever, so after a second the answers leave in any case.
+ *
+ * A file without handles may get an inexact size, from a passive stat. Its ctime says nothing of its order
+ * among others, and it never replaces the answer to another GETATTR. The next open corrects it before it
+ * returns (reply_sys.c). */
 #include "access-server/fuse/fs_internal.h"
 
 #include <sys/socket.h>
@@ -39,6 +43,7 @@ struct question {
 	nsec_t due;              /* when to look, or to ask again */
 	bool asked;              /* an asker is making the kernel ask */
 	bool seen;               /* the kernel has the size */
+	bool inexact;            /* a passive stat has answered since the last exact attributes */
 };
 
 static bool newer(const struct msg_r_inode *a, const struct msg_r_inode *than)
@@ -63,7 +68,10 @@ static void finish(struct fs *fs, struct question *q)
 		k->undo_size = q->attr.size; /* to this the kernel cuts after a failed write */
 	HASH_DEL(fs->sizes.questions, q);
 	DL_FOREACH_SAFE2(q->waiting, c, next, wait_next) {
-		c->req.attr = q->attr;
+		if (!q->inexact || c->req.op == VOL_LOOKUP) {
+			c->req.attr = q->attr;
+			c->req.inexact = q->inexact;
+		}
 		c->req.attr_valid = c->req.entry_valid = 0; /* that time has partly passed */
 		c->reply(c);
 		call_finish(c);
@@ -101,7 +109,7 @@ static void step(struct fs *fs, struct question *q)
 		return;
 	}
 	q->seen |= kernel_size_is(&k->size, q->attr.size);
-	if (q->seen)
+	if (q->seen && !q->inexact)
 		tails_size_seen(fs, k, q->attr.size);
 	if (q->seen && !k->leftovers)
 		finish(fs, q);
@@ -117,13 +125,35 @@ static bool is_asker(const struct fs *fs, pid_t thread)
 	return false;
 }
 
+static void replace(struct question *q, const struct msg_r_inode *a, bool inexact)
+{
+	q->seen &= q->attr.size == a->size;
+	q->attr = *a;
+	q->inexact = inexact;
+}
+
 /* Newer attributes became known while calls wait for the old ones. */
 static void renew(struct question *q, const struct msg_r_inode *a)
 {
-	if (!newer(a, &q->attr))
-		return;
-	q->seen &= q->attr.size == a->size;
-	q->attr = *a;
+	if (q->inexact || newer(a, &q->attr))
+		replace(q, a, false);
+}
+
+/* While a writer is absent, the answers to other calls than these have the catalog's old size. After a chmod
+ * they have the newest ctime all the same. */
+static void renew_by_call(struct question *q, const struct vol_req *r, const struct msg_r_inode *a)
+{
+	if (r->inexact || (r->op == VOL_GETATTR && a->ctime == q->attr.ctime))
+		replace(q, a, r->inexact);
+	else if (!q->inexact || r->op == VOL_GETATTR || r->op == VOL_READ)
+		renew(q, a);
+}
+
+/* Without askers no open could correct the size. */
+void size_allow_passive(struct call *c)
+{
+	if ((c->req.op == VOL_LOOKUP || c->req.op == VOL_GETATTR) && c->fs->sizes.askers.ask >= 0)
+		c->req.flags |= VOL_F_PASSIVE;
 }
 
 void size_pages_dropped(struct fs *fs, uint64_t ino)
@@ -156,7 +186,10 @@ bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number)
 bool size_holds(struct call *c)
 {
 	const struct vol_req *r = &c->req;
+	struct known *k = r->inexact ? known_find(c->fs, r->ino) : NULL;
 
+	if (k)
+		k->exact = false;
 	return (r->op == VOL_GETATTR || r->op == VOL_LOOKUP) && r->rc == 0 && S_ISREG(r->attr.mode) &&
 	       !is_asker(c->fs, c->thread) && size_awaits(c, &r->attr);
 }
@@ -182,7 +215,7 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a)
 		q->due = NSEC_NEVER;
 		HASH_ADD(hh, fs->sizes.questions, ino, sizeof(q->ino), q);
 	}
-	renew(q, a);
+	renew_by_call(q, &c->req, a);
 	c->submitted = false; /* the volume is done with it */
 	c->deferred = true;
 	call_answered(c);
@@ -283,7 +316,7 @@ void size_told(struct call *c, struct msg_r_inode *a)
 		fs->sizes.root = *a;
 	if (k && !k->mode)
 		known_set_type(k, a->mode);
-	if (k && S_ISREG(a->mode)) {
+	if (k && S_ISREG(a->mode) && !c->req.inexact) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
 		k->told_seq = MAX(k->told_seq, c->req.seq);
 		tails_size_told(c, k, a->size);
@@ -291,16 +324,28 @@ void size_told(struct call *c, struct msg_r_inode *a)
 	if (k)
 		kernel_size_told(&k->size, a->size);
 	if (q)
-		renew(q, a);
+		renew_by_call(q, &c->req, a);
 }
 
 void size_introduce(struct call *c, struct msg_r_inode *a)
 {
 	struct known *added = known_add(c->fs, a);
 
-	if (added)
+	if (added) {
 		kernel_size_introduced(&added->size, a->size);
+		added->exact = true;
+	}
 	size_told(c, a);
+}
+
+void size_corrected(struct call *c)
+{
+	struct known *k = known_find(c->fs, c->req.ino);
+
+	CHECK(!c->req.inexact);
+	size_told(c, &c->req.attr);
+	if (k)
+		k->exact = true;
 }
 
 void size_written(struct call *c, uint64_t end)

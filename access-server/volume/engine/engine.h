@@ -129,6 +129,7 @@ enum req_flag {
 	REQ_THROTTLED = 128, /* those limits have just let it go */
 	REQ_PORTION = 512,    /* a large punch of a clone: it waits until its last portion is flushed */
 	REQ_GATED = 256,     /* it has come to the gate of its group (local/changes.c) */
+	REQ_RECOVERS = 1024, /* a passive stat has found that only a recovery can tell the size */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)

@@ -1,5 +1,6 @@
 /* CLOSE and FLUSH, which close(2) sends, and the end of a file. */
 #include "access-server/volume/io/ops.h"
+#include "access-server/volume/io/passive_stat.h"
 
 #define REOPENED_WITHIN NSEC_SEC
 
@@ -51,6 +52,7 @@ void io_file_free(struct file *f)
 {
 	holder_file_free(f);
 	leaseless_file_free(f);
+	passive_stat_file_free(f);
 	reads_abort(f);
 	scans_abort(f);
 	view_end(f);

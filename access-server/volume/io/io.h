@@ -12,6 +12,7 @@ struct file_io {
 	struct read_op *reads;
 	struct read_ahead *ahead; /* NULL: it was not read lately */
 	struct scan_op *scan_ops;
+	struct passive_stat *passive_stats;
 	nsec_t written_at;     /* the last time by a program here */
 	nsec_t synced_at;      /* when a flush last ended */
 	nsec_t loss_told_at;   /* when an fsync last reported a loss; those under way by then do so too */

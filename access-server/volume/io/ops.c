@@ -1,4 +1,5 @@
 /* GETATTR, SETATTR, OPEN: what they need, and what they do when they may run. */
+#include "access-server/volume/io/passive_stat.h"
 #include "access-server/volume/io/remote.h"
 
 #define SETATTR_CATALOG (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
@@ -94,6 +95,10 @@ static void on_inode(struct file *f, struct vol_req *req, const struct msg *m, t
 		file_requeue(f, req);
 		return;
 	}
+	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_OK && m->r_lease.ino == f->ino) {
+		passive_stat_start(f, req, &m->r_lease);
+		return;
+	}
 	memcpy(&then, rs(req)->names, sizeof(then));
 	if (m->r_status.status == STATUS_OK) {
 		then(f, req);
@@ -109,6 +114,7 @@ void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f,
 
 	memcpy(rs(req)->names, &then, sizeof(then));
 	m.q_inode.ino = f->ino;
+	m.q_inode.passive = passive_stat_allowed(f, req);
 	req_call(f, req, &m, on_inode);
 }
 
@@ -125,7 +131,9 @@ static void getattr_answered(struct file *f, struct vol_req *req)
 	bool unclean = file_regular(f) && !(f->inode.catalog.state & (INODE_CLEAN | INODE_HELD));
 
 	if (f->inode.known && unclean && f->lease.mode == LEASE_NONE) {
-		rs(req)->step = STEP_LEASE;
+		/* The lease that is under way may fail, and a passive stat must not ask for another then. */
+		if (!passive_stat_allowed(f, req) || f->lease.phase == PHASE_IDLE)
+			rs(req)->step = STEP_LEASE;
 		file_requeue(f, req);
 		return;
 	}

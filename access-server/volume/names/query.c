@@ -126,6 +126,7 @@ void names_lookup(struct volume *v, struct vol_req *req)
 	op->ask.type = MSG_TYPE_q_lookup;
 	op->ask.q_lookup.dir = req->ino;
 	op->ask.q_lookup.name = op->name;
+	op->ask.q_lookup.passive = (req->flags & VOL_F_PASSIVE) != 0;
 	op_send(op);
 }
 

@@ -17,7 +17,7 @@ enum known_flag {
 	KNOWN_HELD = 1,    /* `server` has the exclusive lease, and may have closed the file since */
 	KNOWN_OPEN = 2,    /* that server says so, or somebody has a lock. Other readers are not known */
 	KNOWN_OLD = 4, /* its writer does not answer or is gone: size and times may be any since it began */
-	KNOWN_UNCLEAN = 8, /* the next stat or read recovers it */
+	KNOWN_UNCLEAN = 8, /* the next open or read recovers it */
 	KNOWN_WAITS = 16, /* ... after its home has come back, or after a takeover */
 	KNOWN_SNAPSHOT = 32,
 	KNOWN_CLONE = 64,

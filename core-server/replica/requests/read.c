@@ -18,6 +18,12 @@ static void answer(struct read_state *s, enum status status)
 
 	if (status != STATUS_DISK && status != STATUS_INVALID)
 		d = block_durable(r, rd->file, rd->block);
+	/* A copy may have overtaken the read, and its `closed` would let the old version win (trap A1). */
+	if (s->rank && status == STATUS_OK && !version_eq(d.block.version, rd->at.version))
+		status = STATUS_BUSY;
+	/* As in a list, a block that is lost to damage tells nothing of its version. */
+	if (s->rank && d.block.damaged)
+		status = STATUS_UNKNOWN;
 	*reply = (struct msg_read_reply){
 		.status = (uint16_t)status,
 		.file = rd->file,
@@ -142,6 +148,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	s->epoch = q->at && !q->epoch ? EPOCH_ANY : q->epoch;
 	s->min = q->min;
 	s->repair = (q->flags & READ_REPAIR) != 0;
+	s->rank = (q->flags & READ_RANK) != 0;
 	s->priority = q->flags & READ_BACKGROUND ? PRIORITY_BACKGROUND : PRIORITY_WAITED;
 	s->due = r->env->now(r->env) + READ_WAIT;
 	s->rd.file = q->file;

@@ -68,7 +68,7 @@ bool check_read(const struct msg *m)
 		return false;
 	return range_fits(q->block, q->block_shift, q->off, q->len) &&
 	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_UNCHECKED |
-	                               READ_STAMPS)) == 0;
+	                               READ_STAMPS | READ_RANK)) == 0;
 }
 
 static bool check_history(const struct msg_install *i, uint32_t pages)

@@ -13,6 +13,7 @@
  *   log and told its sender that it is done;
  * - what a holder gave back or made: size and times of a file that the asker holds, as far as is known
  *   here, and names and links in a directory that it has for itself;
+ * - that a writer is absent: it may have returned to the next leader;
  * - sessions, locks, and anything about deleting for good. */
 #include "common/base/bytes.h"
 #include "hint-server/quorum/requests/private.h"
@@ -68,6 +69,8 @@ static bool tells(struct hint *h, const struct msg *q)
 		       (!catalog_lookup(h->catalog, q->q_lookup.dir, q->q_lookup.name, &ino) ||
 		        tells_inode(h, ino, asker));
 	case MSG_TYPE_q_inode:
+		if (q->q_inode.passive && writer_is_absent(h, q->q_inode.ino, asker))
+			return false;
 		return tells_inode(h, q->q_inode.ino, asker);
 	case MSG_TYPE_q_readdir:
 		return tells_inode(h, q->q_readdir.dir, asker);

@@ -92,5 +92,7 @@ int registration_check(struct hint *h, struct request *r);
 
 /* --- queries.c, lease_read.c, time_slice.c --- */
 bool query_run(struct hint *h, struct request *r);       /* true when answered */
+/* True for a regular file that is unclean, or is held by a lapsed session other than the asker's. */
+bool writer_is_absent(struct hint *h, uint64_t ino, session_id_t asker);
 bool lease_read_suffices(struct hint *h, const struct request *r); /* its answer is certain without a round */
 void slice_query(struct hint *h, struct request *r);     /* query_run(), if this iteration has time for it */

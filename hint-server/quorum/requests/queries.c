@@ -169,6 +169,36 @@ static void holder_knows(const struct hint *h, struct msg_r_inode *i)
 		i->state &= (uint8_t)~INODE_HELD;
 }
 
+/* --- passive questions, which leave an absent writer its session and its epoch (trap A9) --- */
+
+bool writer_is_absent(struct hint *h, uint64_t ino, session_id_t asker)
+{
+	struct catalog_inode c;
+	const struct sess *s;
+
+	if (!catalog_inode(h->catalog, ino, &c) || !is_file(&c.fields) || c.holder == asker)
+		return false;
+	if (!c.holder)
+		return c.unclean;
+	s = sess_find(h, c.holder);
+	return s && sess_lapsed(h, s);
+}
+
+/* True if `found`, which had the catalog's answer, is ready to be sent. It grants no lease. */
+static bool answers_passively(struct hint *h, const struct msg *q, struct catalog_reply *found)
+{
+	const bool lookup = q->type == MSG_TYPE_q_lookup;
+	struct msg_r_inode *i = &found->m.r_inode;
+
+	if (found->m.type != MSG_TYPE_r_inode || !(lookup ? q->q_lookup.passive : q->q_inode.passive) ||
+	    i->status != STATUS_OK || !writer_is_absent(h, i->ino, i->session))
+		return false;
+	if (!lookup)
+		return catalog_query_passive(h->catalog, q, found);
+	i->state &= (uint8_t)~INODE_HELD;
+	return true;
+}
+
 /* --- q_inodes: attributes of a directory's entries, those that come with a lease --- */
 
 /* The asker will want the attributes of these files next, one after the other. A holder that has closed such
@@ -441,6 +471,10 @@ bool query_run(struct hint *h, struct request *r)
 	if (rc) {
 		hint_fail(h, rc, "the catalog cannot be read");
 		return false;
+	}
+	if (answers_passively(h, &r->m, &h->requests.scratch)) {
+		request_finish(h, r, reply);
+		return true;
 	}
 	if (reply->type == MSG_TYPE_r_inode && !lookup_names_holder(h, r, &reply->r_inode)) {
 		if (holder_decides(h, r, &reply->r_inode) ||
