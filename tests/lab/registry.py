@@ -58,6 +58,8 @@ TESTS = [
             full("kernel_io", 30),
             soak("kernel-io", "new seeds for programs in three sites that use one file by every kind of call",
                  env="SEED={seed} SECONDS={seconds}"),
+            soak("kernel-io-partitions", "... in a site that is cut off, while all sites list the file",
+                 env="PARTITIONS=1 SEED={seed} SECONDS={seconds}", needs="nft"),
             soak("kernel-io-restarts", "... while access servers are restarted and killed",
                  env="RESTARTS=1 SEED={seed} SECONDS={seconds}")),
     *script("kernel_io/kernel_io_guest.py",
@@ -650,5 +652,6 @@ TESTS = [
     *script("page_cache/kernel_locked.py", full("kernel_locked", 15)),
     *script("page_cache/kernel_timeout.py", full("kernel_timeout", 2, megabytes=300)),
     *script("page_cache/kernel_tails.py", full("kernel_tails", 4)),
+    *script("page_cache/passive_stat.py", full("passive_stat", 15)),
     *script("page_cache/size_seen.py", full("size_seen", 80, megabytes=1600), needs="tun"),
 ]

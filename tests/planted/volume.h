@@ -201,6 +201,8 @@ enum leaseless_bug {
 	VOLUME_BUG_BLANK_UNNOTED,     /* A8: a recovery forgets that it has met a new disk */
 	VOLUME_BUG_CUT_MOVE_STAYS,    /* A4: the early copies of a move stay while a recovered file is held */
 	VOLUME_BUG_WARNING_UNKEPT,    /* L6: a successor knows of a group's loss only for files that are held */
+	VOLUME_BUG_STAT_FENCES,       /* A9: a passive stat recovers the file */
+	VOLUME_BUG_STAT_ONE_REPLICA,  /* P3: ... or believes the first replica that answers */
 	VOLUME_BUG_HEDGES_SEEKS,      /* B14: a read is hedged while its disk seeks */
 	VOLUME_BUG_AHEAD_WRITTEN,     /* B16: what was read ahead outlives a write */
 	VOLUME_BUG_AHEAD_UNLEASED,    /* B16: ... or the lease */

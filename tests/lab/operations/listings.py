@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Looking does no harm: IOCTL_LAST_KNOWN agrees with stat, and no listing of the command or the page fences a partitioned
-writer or waits for a lost home. A stat does fence it. `ok-to-stop` tells open files from unknown ones.
+writer or waits for a lost home. Nor do ls -l, du and find, while an open does fence it.
+`ok-to-stop` tells open files from unknown ones.
 
 usage: listings.py BINDIR DIRECTORY
 """
@@ -116,6 +117,14 @@ def all_listings(cluster, mount, disks):
             expect(request(host(hint), page)[0] == 200, f"{hint} does not serve {page}")
 
 
+def stats(mount, disks):
+    run(["ls", "-lR", *(f"{mount}/{os.path.dirname(disk)}" for disk in disks)], timeout=60)
+    run(["du", "-s", f"{mount}/busy", f"{mount}/near"], timeout=60)
+    paths = [f"{mount}/{disk}" for disk in disks]
+    found = run(["find", *paths, "-size", f"{SIZE}c"], timeout=60).split()
+    expect(found == paths, f"only these have their synced size: {found}")
+
+
 def state_of(cluster, server):
     said = cluster.distcloud("--json", "server", "list", well=(0, 2))
     return next((s["state"] for s in (json.loads(said) if said.startswith("[") else ()) if s["id"] == server.id), None)
@@ -166,14 +175,16 @@ def partition(cluster):
         for name, flags in ("busy/disk", HELD | OLD), ("near/disk", HELD | OLD | WAITS):
             expect((known[name].flags, known[name].server) == (flags, server.id), f"{name} is {known[name]}")
         expect(known["busy/disk"].size == SIZE, "the size of its last snapshot is not known")
+        stats(here, ("busy/disk", "team/disk", "near/disk", "seen/disk"))
         expect(state_of(cluster, server) == "lapsed", "a listing has ended the writers' session")
 
-        expect(os.stat(f"{here}/seen/disk").st_size == SIZE, "stat has an old size")
-        all_listings(cluster, here, ("busy/disk", "rolling/disk.rollback", "near/disk"))    # now any stat recovers
+        os.close(os.open(f"{here}/seen/disk", os.O_RDONLY))     # This also ends the session.
+        stats(here, ("busy/disk", "team/disk", "near/disk", "seen/disk"))
+        all_listings(cluster, here, ("busy/disk", "rolling/disk.rollback", "near/disk"))
         known = last_known(here, "", 2)
         for name, flags in ("busy/disk", UNCLEAN | OLD), ("near/disk", UNCLEAN | OLD | WAITS):
             expect((known[name].flags, known[name].server) == (flags, server.id), f"{name} is {known[name]}")
-    expect(waiting.pop("seen/disk").flushed() == errno.EIO, "a stat has not fenced the writer, so the test shows nothing")
+    expect(waiting.pop("seen/disk").flushed() == errno.EIO, "an open has not fenced the writer, so the test shows nothing")
     for name, w in waiting.items():
         expect(w.flushed() == 0, f"the writer of {name} was fenced")
     with open(f"{here}/busy/disk") as f:

@@ -184,7 +184,7 @@ def foreseen(lab):
         expect((found := check(3)) == expected, str(found))
         await_deletions(lab.cluster)
         with cut_off(lab.cluster, old.site):
-            for writer, page in writers.items():    # not flushed, so that a lookup in another site would fence it
+            for writer, page in writers.items():    # not flushed, so that an open in another site would fence it
                 print(page.hex(), file=writer.process.stdin, flush=True)
             wait_for("the session to lapse", lambda: state(lab.cluster, lab.cluster.of("access", old.site)[0]) == "lapsed", 60, 0.5)
             expect((found := check(3)) == expected, str(found))

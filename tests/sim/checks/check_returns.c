@@ -93,12 +93,88 @@ static void on_reclaim(struct cluster *c, const struct node *from, const struct 
 	}
 }
 
+/* --- passive stats --- */
+
+struct file_user {
+	server_id_t server;
+	uint64_t ino;
+};
+
+static bool is_user(const struct check_returns *r, server_id_t server, uint64_t ino)
+{
+	for (unsigned i = 0; i < r->users; i++)
+		if (r->user[i].server == server && r->user[i].ino == ino)
+			return true;
+	return false;
+}
+
+void check_returns_submitted(const struct client *cl)
+{
+	struct check_returns *r = &cl->c->returns;
+	const bool passive = cl->req.flags & VOL_F_PASSIVE && cl->n->env.levels.cluster >= LEVEL_PASSIVE_STAT;
+
+	if (passive || !is_clients_file(&cl->c->hist, cl->req.ino) || is_user(r, cl->n->id, cl->req.ino))
+		return;
+	r->user = mem_resize(r->user, r->users + 1, sizeof(*r->user));
+	r->user[r->users++] = (struct file_user){cl->n->id, cl->req.ino};
+}
+
+/* A guest on NBD has a handle without a client's request. A restore or a bad page may need a recovery. */
+static bool stat_may_recover(const struct cluster *c, uint64_t ino)
+{
+	for (unsigned i = 0; i < c->nodes; i++)
+		if (c->node[i].rotted)
+			return true;
+	return c->restored || (c->shape.nbd && ino == c->hist.file[NBD_FILE].ino);
+}
+
+/* A repairer asks for exclusive leases. It may also be the holder already, without having heard of it. */
+static void on_lease_asked(struct cluster *c, const struct node *from, const struct msg_op_lease *m)
+{
+	if (m->mode != LEASE_SHARED || stat_may_recover(c, m->ino) || is_user(&c->returns, from->id, m->ino))
+		return;
+	for (unsigned i = 0; i < c->returns.tenures; i++) {
+		const struct tenure *t = &c->returns.tenure[i];
+
+		if (t->ino == m->ino && t->session == m->session && !t->over)
+			return;
+	}
+	for (unsigned i = 0; i < c->clients; i++) {
+		const struct client *cl = c->client[i];
+
+		if (cl->n == from && !cl->dead && cl->busy && cl->req.ino == m->ino &&
+		    cl->req.flags & VOL_F_PASSIVE)
+			world_fail(&c->w, "A9: the stat of client %u on %u takes file %u from its writer",
+			           cl->id, from->id, cl->file);
+	}
+}
+
+static void check_inexact(const struct client *cl)
+{
+	struct cluster *c = cl->c;
+	bool allowed = cl->req.flags & VOL_F_PASSIVE && cl->req.attr_valid == 0 && !c->calm;
+
+	for (unsigned i = 0; i < c->clients; i++) {
+		const struct client *other = c->client[i];
+
+		if (other->n == cl->n && !other->dead && client_on_mount(other) && other->handle[cl->file])
+			allowed &= other->busy && other->req.op == VOL_CLOSE;
+	}
+	if (!allowed)
+		world_fail(&c->w, "P3: client %u on %u is told an inexact size of file %u", cl->id, cl->n->id,
+		           cl->file);
+}
+
+/* --- entry points --- */
+
 void check_returns_sent(struct cluster *c, const struct node *from, const struct msg *m)
 {
 	const bool own = from->kind == SERVER_ACCESS && from->id == m->src;
 
 	if (m->type == MSG_TYPE_r_lease) {
 		on_lease(c, m);
+	} else if (own && m->type == MSG_TYPE_op_lease) {
+		on_lease_asked(c, from, &m->op_lease);
 	} else if (own && m->type == MSG_TYPE_op_reclaim) {
 		on_reclaim(c, from, &m->op_reclaim);
 	} else if (own && m->type == MSG_TYPE_op_release) {
@@ -126,6 +202,8 @@ void check_returned_io(const struct client *cl)
 {
 	struct cluster *c = cl->c;
 
+	if (cl->req.inexact)
+		check_inexact(cl);
 	if (cl->nfs || !cl->handle[cl->file])
 		return;
 	if (cl->read_only) {
@@ -145,5 +223,6 @@ void check_returned_io(const struct client *cl)
 void check_returns_fini(struct check_returns *r)
 {
 	mem_free(r->tenure);
+	mem_free(r->user);
 	*r = (struct check_returns){0};
 }

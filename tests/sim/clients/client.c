@@ -38,6 +38,9 @@ static void step(struct client *cl)
 	case CLIENT_LIST:
 		client_step_list(cl);
 		break;
+	case CLIENT_STAT:
+		client_step_stat(cl);
+		break;
 	case CLIENT_IMAGES:
 		client_step_images(cl);
 		break;
@@ -128,6 +131,9 @@ void clients_start(struct cluster *c, struct node *n)
 {
 	if (c->dir == 0)
 		return; /* nothing to work on yet */
+	start_kind(c, n, CLIENT_STAT, c->shape.stats);
+	if (c->shape.only_stats_from && n->site >= c->shape.only_stats_from)
+		return;
 	start_kind(c, n, CLIENT_DATA, c->shape.clients);
 	start_kind(c, n, CLIENT_NAMES, c->shape.names);
 	start_kind(c, n, CLIENT_APPEND, c->shape.appends);
@@ -214,6 +220,8 @@ static unsigned features_of(const struct client *cl)
 
 	if (cl->rc < 0)
 		return (cl->rc == -ENOSPC && op == VOL_WRITE) * FEATURE(FULL);
+	if (cl->req.inexact)
+		return FEATURE(STATS);
 	if (cl->qemu)
 		return (op == VOL_WRITE) * FEATURE(QEMU);
 	if (op == VOL_WRITE && cl->kind != CLIENT_NAMES)
@@ -268,6 +276,7 @@ void client_submit(struct client *cl, void (*after)(struct client *cl))
 	cl->req.flags &= ~(unsigned)VOL_F_RESUBMITTED;
 	world_trace(&cl->c->w, "client %u on %u: op %d ino %" PRIu64 " off %" PRIu64 " len %" PRIu64,
 	            cl->id, cl->n->id, (int)cl->req.op, cl->req.ino, cl->req.off, cl->req.len);
+	check_returns_submitted(cl);
 	if (cl->nfs)
 		client_nfs_submit(cl);
 	else if (cl->nbd)

@@ -15,6 +15,7 @@ enum client_kind {
 	CLIENT_APPEND,   /* appends to one file */
 	CLIENT_LOCK,     /* locks, and works under the lock */
 	CLIENT_LIST,     /* lists directories, with attributes or without, and looks at what is there */
+	CLIENT_STAT,     /* asks for the sizes of files without opening them, as `ls -l` on a mount does */
 	CLIENT_IMAGES,   /* takes, reads and deletes snapshots and clones */
 	CLIENT_TRASH,    /* one of deleters.h */
 	CLIENT_NBD,      /* a thread of a guest on NBD */
@@ -136,5 +137,6 @@ void client_step_names(struct client *cl);
 void client_step_append(struct client *cl);
 void client_step_lock(struct client *cl);
 void client_step_list(struct client *cl);
+void client_step_stat(struct client *cl);
 void client_step_verify(struct client *cl);
 void client_step_go_on(struct client *cl);

@@ -303,8 +303,10 @@ void client_punch(struct client *cl, uint32_t file, uint32_t unit, uint32_t unit
 
 static void stat_done(struct client *cl)
 {
-	if (cl->rc == 0)
+	if (cl->rc == 0) {
 		cl->c->hist.op[cl->op].value = cl->req.attr.size;
+		cl->c->hist.op[cl->op].inexact = cl->req.inexact;
+	}
 	ended(cl);
 }
 

@@ -162,6 +162,16 @@ void client_step_data(struct client *cl)
 		client_close(cl, file, data_done);
 }
 
+void client_step_stat(struct client *cl)
+{
+	const uint32_t file = draw(cl, 4) ? draw_file(cl) : DATA_FILES;
+
+	if (has_gone(cl, file))
+		client_rest(cl);
+	else
+		client_stat(cl, file, VOL_F_PASSIVE, data_done);
+}
+
 /* --- appends --- */
 
 void client_step_append(struct client *cl)

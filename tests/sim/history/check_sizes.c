@@ -97,6 +97,11 @@ static bool may_be_lost(const struct check *k, uint32_t evidence, uint32_t stat,
 {
 	bool told = k->h->op[evidence].type == HIST_STAT;
 
+	if (k->h->op[evidence].inexact)
+		return true;
+	if (k->h->op[stat].inexact &&
+	    !(told ? seen_elsewhere(k, evidence, bytes) : synced(k, evidence, k->begun[stat])))
+		return true;
 	for (uint32_t i = k->begun[evidence]; i < k->returned[stat]; i++) {
 		const struct hist_event *e = &k->h->event[i];
 

@@ -5,7 +5,8 @@
  * - none tells less than what was done before it began: the end of a write that returned, or what
  *   another stat told - unless something that had not ended by then may have cut the file, or a
  *   takeover may have lost it. A takeover loses no write that was synced, and no size that was told
- *   through another mount than the one that had made it: once seen elsewhere it never goes back. */
+ *   through another mount than the one that had made it: once seen elsewhere it never goes back;
+ * - an inexact stat may lack what a takeover could lose, and binds no later stat. */
 #pragma once
 
 #include "tests/sim/history/history.h"

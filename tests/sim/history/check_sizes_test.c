@@ -138,3 +138,27 @@ Test(sizes, are_not_lost_once_told_elsewhere)
 	cr_assert(!sizes_check(&h, &report));
 	cr_assert_eq(h.op[report.evidence].type, HIST_STAT);
 }
+
+static void inexact_stat_by(uint32_t mount, uint64_t pages)
+{
+	stat_by(mount, pages);
+	h.op[h.ops - 1].inexact = true;
+}
+
+Test(sizes, that_are_inexact_may_lack_or_show_what_is_not_synced)
+{
+	write_to(1, 3);
+	inexact_stat_by(2, 0);
+	inexact_stat_by(2, 4);
+	take_over();
+	stat_by(2, 0);
+	cr_assert(sizes_check(&h, &report));
+}
+
+Test(sizes, that_are_inexact_have_what_is_synced)
+{
+	write_to(1, 3);
+	done((struct hist_op){.type = HIST_SYNC, .mount = 1});
+	inexact_stat_by(2, 0);
+	cr_assert(!sizes_check(&h, &report));
+}

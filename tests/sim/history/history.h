@@ -24,6 +24,7 @@ struct hist_op {
 	bool cut;                    /* WRITE of zeros: the file ends at `unit` */
 	uint64_t *values;            /* READ: one per unit */
 	bool sync;
+	bool inexact;                /* STAT: a passive one, whose writer was absent */
 	bool read_only;              /* its handle */
 	uint32_t follows;            /* READ: it takes effect after this later op has begun; 0: none */
 	bool leads;                  /* some read follows it */

@@ -32,7 +32,8 @@
 	X(SCRUB, "scrub", 300)            /* a disk has scrubbed itself */ \
 	X(QEMU, "qemu", 400)              /* a QEMU on a mount has got the locks of its image, and written */ \
 	X(SEEKING, "seeking", 250)        /* a write was acknowledged by disks that seek */ \
-	X(COLD, "cold", 400)              /* pages of an index were prefetched */
+	X(COLD, "cold", 400)              /* pages of an index were prefetched */ \
+	X(STATS, "stats", 300)            /* a passive stat was answered while the writer was absent */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,

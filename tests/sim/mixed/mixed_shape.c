@@ -43,7 +43,7 @@ static unsigned draw_features(struct random *r, const struct run_options *o)
 	if (features & FEATURE(COMPRESSION))
 		features |= FEATURE(LINKS);
 	if (o->seed < COLD_FIRST_SEED)
-		features &= ~FEATURE(COLD);
+		features &= ~(FEATURE(COLD) | FEATURE(STATS));
 	return features;
 }
 
@@ -121,6 +121,8 @@ static void draw_clients(struct shape *s, struct random *r)
 	s->clients = MAX(s->clients, s->look_bytes);
 	/* Both need a file that one site keeps for a while. */
 	s->writing_site = (s->local_files || HAS(s, LEASELESS)) && !one_in(r, 4);
+	s->stats = HAS(s, STATS);
+	s->only_stats_from = s->stats ? 2 + below(r, 3) : 0;
 }
 
 void mixed_shape(struct shape *s, const struct run_options *o)

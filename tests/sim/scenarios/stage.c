@@ -265,6 +265,14 @@ void stage_begin_stat(struct client *cl, uint32_t file)
 	began(cl);
 }
 
+void stage_begin_passive_stat(struct client *cl, uint32_t file)
+{
+	if (!ready(cl))
+		return;
+	client_stat(cl, file, VOL_F_PASSIVE, nothing);
+	began(cl);
+}
+
 int stage_truncate(struct client *cl, uint32_t file, uint32_t unit)
 {
 	if (!ready(cl))

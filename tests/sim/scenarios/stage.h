@@ -64,6 +64,7 @@ void stage_begin_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t 
 void stage_begin_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units);
 void stage_begin_lock(struct client *cl, uint32_t file); /* the whole file, waits */
 void stage_begin_stat(struct client *cl, uint32_t file);
+void stage_begin_passive_stat(struct client *cl, uint32_t file);
 void stage_begin_sync(struct client *cl, uint32_t file);
 /* Names of the directory by number; each writes the history of names. */
 int stage_create(struct client *cl, unsigned name);

@@ -57,6 +57,8 @@ struct shape {
 	nsec_t rebalance_after;     /* until files go to core servers that came; 0: the default */
 	nsec_t think;               /* mean pause between a client's operations */
 	unsigned looking_site;      /* whose data clients only look at what others write; 0: none */
+	bool stats;                 /* each mount has a client that makes passive stats, */
+	unsigned only_stats_from;   /* ... and from this site on no other, so no handles; 0: there is none */
 	unsigned writing_site;      /* the only one whose data clients write; 0: all do */
 	uint32_t look_bytes;        /* a second, beyond which files are read without a lease; 0: as always */
 	bool scans;                 /* readers go on with adjacent reads, and so are read ahead of */
