@@ -35,7 +35,7 @@ void scenario_a17_again(struct cluster *c)
 	must(c, stage_open(a, file) == 0, "open");
 	for (unsigned epoch = 1; epoch <= 14; epoch++) /* the successor's is 16, in which repair comes first */
 		must(c, stage_write(epoch % 2 ? maker : a, file, 0, 1, true) == 0, "block 0 is written");
-	stage_drop(c, MSG_TYPE_install, 0, 0);
+	stage_delay(c, MSG_TYPE_install, 0, 0, 150 * NSEC_MSEC);
 	stage_drop(c, MSG_TYPE_write, 0, stage_replica(c, file, 1, 1));
 	must(c, stage_write(a, file, block_1, 1, true) == 0, "a replica of block 1 lags");
 	for (unsigned site = 2; site <= 3; site++) {
