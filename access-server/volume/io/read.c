@@ -43,6 +43,7 @@ struct read_piece {
 	struct base_read *base;            /* of a snapshot or clone; NULL: it is not needed */
 	bool base_done;
 	uint8_t *own;                      /* with it: bits of the pages in the block that are not inherited */
+	struct version written; /* of the newest record that its block had when a replica was asked */
 };
 
 struct read_op {
@@ -417,6 +418,13 @@ static void note_mismatch(struct read_piece *p, const struct rpc *rpc)
 	lag_note_bad(f, p->no, rpc->m.dst, PAGE_UNKNOWN);
 }
 
+/* True if an answer lacks records that are no longer here to be laid over it. Their block may have been evicted
+ * since the question. */
+static bool is_overtaken(const struct read_piece *p, const struct block *b, struct version answer)
+{
+	return version_cmp(answer, b && b->known ? b->freed : p->written) < 0;
+}
+
 /* An answer of replica rpc->tag. If it does not help another replica is asked. */
 static bool on_read(struct rpc *rpc, const struct msg *m)
 {
@@ -429,7 +437,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 
 	peer_answered(v, m, r->status);
 	if (r->status == STATUS_OK && r->off == p->from && r->len == p->to - p->from &&
-	    !(b && version_cmp(r->version, b->freed) < 0)) {
+	    !is_overtaken(p, b, r->version)) {
 		if (!read_reply_good(f, r, m->payload)) {
 			note_mismatch(p, rpc);
 		} else if (!p->own || note_own(p, r)) {
@@ -466,6 +474,8 @@ static void ask(struct read_piece *p, unsigned i)
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
+	if (b && b->records)
+		p->written = b->records->prev->version;
 	if (f->v->env->levels.cluster >= LEVEL_UNCHECKED && !(p->doubted >> i & 1) && !p->single)
 		m.read.flags |= READ_UNCHECKED;
 	if (p->op->chunk && f->v->env->levels.cluster >= LEVEL_PARTS)
