@@ -45,6 +45,7 @@ struct call {
 	struct invalidation *leaving; /* the answer waits for this invalidation (places_watch()), */
 	nsec_t leave_until;          /* ... but not longer than that */
 	struct call *open;           /* GETATTR: the OPEN that is answered in its stead, or NULL */
+	bool after_passive;          /* OPEN: the last GETATTR before it was passive */
 	void (*reply)(struct call *c);
 	struct fuse_file_info fi;
 	size_t room;                 /* how many bytes the answer may have */

@@ -61,6 +61,7 @@ static int start(const struct front_env *env, void **self, char *why, size_t why
 	                           .options = given->mount_options,
 	                           .memory = env->saved_requests,
 	                           .ledger = env->server->ledger,
+	                           .levels = &env->server->env.levels,
 	                           .device = env->kept_fd[KEPT_DEVICE],
 	                           .abort_file = env->kept_fd[KEPT_ABORT],
 	                           .kept = env->has_keeper};

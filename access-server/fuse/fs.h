@@ -23,6 +23,7 @@ struct fs_config {
 	bool debug;               /* libfuse prints every request */
 	void *memory;             /* a struct saved_mount: zeroed, or as a predecessor left it */
 	struct ledger *ledger;
+	const struct levels *levels;
 	int device, abort_file;   /* of the predecessor's mount, which goes on; -1: there is none */
 	bool kept;                /* a keeper holds the connection, and guards it */
 };

@@ -15,6 +15,14 @@ struct told_name {
 	char name[];
 };
 
+/* Whether the kernel's size of a file may be from a passive stat (size_uv.c). */
+enum size_origin {
+	ORIGIN_EXACT,     /* it is not */
+	ORIGIN_INHERITED, /* nobody knows what a predecessor has sent */
+	ORIGIN_PASSIVE,   /* the last GETATTR was passive */
+	ORIGIN_REPLACED,  /* an exact answer has followed, which the kernel may have ignored */
+};
+
 /* An inode that the kernel knows. `lookups` says how often it was told of it since it last forgot it; `dir`
  * and `name` are where it last found a directory. */
 struct known {
@@ -29,7 +37,7 @@ struct known {
 	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
 	struct told_name *names;     /* told_names_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
-	bool exact;                  /* that size is certainly not from a passive stat (size_uv.c) */
+	enum size_origin origin;
 	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
 	pid_t changer;
 	pid_t reader;                /* remote_read_sys.c: asked for attributes last, to read */
@@ -69,6 +77,7 @@ struct known {
 void known_attach(struct fs *fs, struct volume *v, const struct front_ops *ops); /* as a front end of it */
 /* An answer tells the kernel of this inode. Returns it if it is new to the kernel, otherwise NULL. */
 struct known *known_add(struct fs *fs, const struct msg_r_inode *a);
+void known_set_origin(struct known *k, enum size_origin origin);
 void known_set_type(struct known *k, uint32_t mode);
 void known_set_place(struct known *k, uint64_t dir, struct span name); /* of a directory */
 struct stat stat_of(const struct msg_r_inode *a);

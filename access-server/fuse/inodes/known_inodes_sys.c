@@ -23,7 +23,8 @@
 #define LONG_PAUSE NSEC_SEC   /* ... or if hardly any could be let go */
 #define HURRY 2048            /* so many beyond AWAKE_MAX halve the pause */
 #define BLKSIZE (128 * 1024)
-#define ADOPTED 1             /* in rested.type */
+#define ADOPTED 1             /* in rested.type, */
+#define ORIGIN_SHIFT 1        /* ... and above it known.origin */
 
 static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode, nsec_t cached_at)
 {
@@ -59,6 +60,7 @@ static struct known *wake(struct fs *fs, uint64_t ino)
 	k = known_new(fs, ino, r->type & S_IFMT, 0);
 	k->lookups = r->lookups;
 	k->adopted = r->type & ADOPTED;
+	k->origin = (enum size_origin)((r->type & ~S_IFMT) >> ORIGIN_SHIFT);
 	names_woken(k, r);
 	mem_free(r);
 	return k;
@@ -79,6 +81,7 @@ static struct known *adopt(struct fs *fs, uint64_t ino)
 	if (!k)
 		return NULL;
 	k->adopted = true;
+	k->origin = ORIGIN_INHERITED;
 	k->lookups = 1;
 	fs->stats.inodes_known++;
 	return k;
@@ -143,6 +146,11 @@ uint32_t known_generation(struct fs *fs, const struct msg_r_inode *a)
 	const struct known *k = S_ISDIR(a->mode) ? known_find(fs, a->ino) : NULL;
 
 	return k ? k->generation + (k->dead && a->nlink > 0) : 0;
+}
+
+void known_set_origin(struct known *k, enum size_origin origin)
+{
+	k->origin = origin;
 }
 
 void known_set_type(struct known *k, uint32_t mode)
@@ -212,7 +220,7 @@ static bool let_rest(struct fs *fs, struct known *k)
 	r = names_rest(k);
 	r->ino = k->ino;
 	r->lookups = (uint32_t)k->lookups;
-	r->type = (k->mode & S_IFMT) | (k->adopted ? ADOPTED : 0);
+	r->type = (uint16_t)((k->mode & S_IFMT) | k->origin << ORIGIN_SHIFT | (k->adopted ? ADOPTED : 0));
 	free_known(fs, k);
 	for (const uint8_t *p = r->names; p < r->names + r->names_bytes; p += REST_NAME_BYTES(p[8]))
 		vol_evict_name(fs->volume, get_u64le(p), (struct span){p + 9, p[8]});

@@ -155,14 +155,16 @@ static void send_open(struct call *c)
 		call_close_handle(c->fs, c->req.ino, c->req.out_handle);
 }
 
+/* The askers may be busy, or unable to reach the mount. After ESTALE the kernel fetches the attributes itself,
+ * which are exact now that the file is recovered, and opens it once more. */
 static void on_size_corrected(struct call *getattr)
 {
 	struct call *c = getattr->open;
 
-	if (getattr->req.rc == 0)
-		size_corrected(getattr);
 	c->fuse = getattr->fuse;
 	c->req.rc = getattr->req.rc;
+	if (c->req.rc == 0 && !size_corrected(getattr) && c->after_passive)
+		c->req.rc = -ESTALE;
 	send_open(c);
 	call_finish(c);
 }
@@ -194,7 +196,9 @@ void reply_open(struct call *c)
 	if (k && c->req.flags & VOL_F_TRUNC) {
 		known_set_type(k, S_IFREG); /* it may be adopted */
 		set_size(c, k, 0);
-	} else if (k && !k->exact) {
+		known_set_origin(k, ORIGIN_EXACT);
+	} else if (k && size_needs_correction(c->fs, k)) {
+		c->after_passive = k->origin == ORIGIN_PASSIVE;
 		correct_size(c);
 		return;
 	}

@@ -15,6 +15,7 @@ struct sizes {
 	} taking[ASKERS];
 	uv_poll_t poll;
 	bool open;
+	bool forbidden;              /* the askers may not open files by their numbers */
 	struct question *questions;
 	struct msg_r_inode root;     /* its attributes as last sent to the kernel */
 	void (*closed)(struct fs *fs);
@@ -38,7 +39,8 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a);
 /* To be called for attributes that go to the kernel; replaces them by newer ones. */
 void size_told(struct call *c, struct msg_r_inode *a);
 void size_introduce(struct call *c, struct msg_r_inode *a); /* the same, and the kernel counts a lookup */
-void size_corrected(struct call *c);             /* the GETATTR of an open is done: sets known.exact */
+bool size_needs_correction(const struct fs *fs, const struct known *k); /* before an open returns */
+bool size_corrected(struct call *c); /* the GETATTR of an open is done; true: the kernel has its size */
 /* A write was answered, and the kernel believes that it ended there. */
 void size_written(struct call *c, uint64_t end);
 void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */

@@ -28,6 +28,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/wire/level.h"
 
 #define ROOT 1
 #define LOOK_AFTER NSEC_MSEC
@@ -152,7 +153,9 @@ static void renew_by_call(struct question *q, const struct vol_req *r, const str
 /* Without askers no open could correct the size. */
 void size_allow_passive(struct call *c)
 {
-	if ((c->req.op == VOL_LOOKUP || c->req.op == VOL_GETATTR) && c->fs->sizes.askers.ask >= 0)
+	const struct sizes *s = &c->fs->sizes;
+
+	if ((c->req.op == VOL_LOOKUP || c->req.op == VOL_GETATTR) && s->askers.ask >= 0 && !s->forbidden)
 		c->req.flags |= VOL_F_PASSIVE;
 }
 
@@ -189,7 +192,7 @@ bool size_holds(struct call *c)
 	struct known *k = r->inexact ? known_find(c->fs, r->ino) : NULL;
 
 	if (k)
-		k->exact = false;
+		known_set_origin(k, ORIGIN_PASSIVE);
 	return (r->op == VOL_GETATTR || r->op == VOL_LOOKUP) && r->rc == 0 && S_ISREG(r->attr.mode) &&
 	       !is_asker(c->fs, c->thread) && size_awaits(c, &r->attr);
 }
@@ -320,6 +323,8 @@ void size_told(struct call *c, struct msg_r_inode *a)
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
 		k->told_seq = MAX(k->told_seq, c->req.seq);
 		tails_size_told(c, k, a->size);
+		if (k->origin == ORIGIN_PASSIVE && c->req.op == VOL_GETATTR && !c->open)
+			known_set_origin(k, ORIGIN_REPLACED);
 	}
 	if (k)
 		kernel_size_told(&k->size, a->size);
@@ -331,21 +336,28 @@ void size_introduce(struct call *c, struct msg_r_inode *a)
 {
 	struct known *added = known_add(c->fs, a);
 
-	if (added) {
+	if (added)
 		kernel_size_introduced(&added->size, a->size);
-		added->exact = true;
-	}
 	size_told(c, a);
 }
 
-void size_corrected(struct call *c)
+bool size_needs_correction(const struct fs *fs, const struct known *k)
+{
+	if (k->origin == ORIGIN_INHERITED)
+		return fs->sizes.askers.ask >= 0 && fs->config.levels->cluster >= LEVEL_PASSIVE_STAT;
+	return k->origin != ORIGIN_EXACT;
+}
+
+bool size_corrected(struct call *c)
 {
 	struct known *k = known_find(c->fs, c->req.ino);
 
 	CHECK(!c->req.inexact);
 	size_told(c, &c->req.attr);
-	if (k)
-		k->exact = true;
+	if (!k || !kernel_size_is(&k->size, c->req.attr.size))
+		return false;
+	known_set_origin(k, ORIGIN_EXACT);
+	return true;
 }
 
 void size_written(struct call *c, uint64_t end)
@@ -365,6 +377,14 @@ void size_written(struct call *c, uint64_t end)
 
 /* --- and what they report --- */
 
+/* Around a passive stat sizes go back and forth. The kernel may have the right one while an asker is about to
+ * set another, so only the last asker's own report counts. It waits for no page of a file that is not open. */
+static bool is_premature(struct fs *fs, const struct known *k, const struct asked *a)
+{
+	return k && (k->origin == ORIGIN_PASSIVE || k->origin == ORIGIN_REPLACED) &&
+	       (a->what == ASK_LOOK || taking_size(fs, a->ino));
+}
+
 static void on_report(struct fs *fs, const struct asked *a)
 {
 	struct question *q = find(fs, a->ino);
@@ -376,10 +396,11 @@ static void on_report(struct fs *fs, const struct asked *a)
 		forget_remounted(fs, a->rc);
 	if (a->what == ASK_LOCK)
 		tails_locked(fs, a->ino, a->callers);
-	if (!q || a->what == ASK_NAME || a->what == ASK_LOCK)
+	if (!q || a->what == ASK_NAME || a->what == ASK_LOCK || is_premature(fs, k, a))
 		return;
 	q->asked &= a->what == ASK_LOOK;
 	if (a->rc < 0) {
+		fs->sizes.forbidden |= a->rc == -EPERM || a->rc == -ENOSYS;
 		finish(fs, q); /* not root, or another mount covers it */
 		return;
 	}
