@@ -44,6 +44,27 @@ static bool keeps_evicted(const struct file *f)
 	return block_count(f) > 1;
 }
 
+static bool has_edge_in(struct vol_req *list, const struct block *b)
+{
+	const uint64_t bytes = file_block_bytes(b->f);
+
+	for (struct vol_req *req = list; req; req = rs(req)->next) {
+		const uint64_t off = req->flags & VOL_F_APPEND ? b->f->inode.current.size : req->off;
+		const uint64_t end = off + (req->op == VOL_WRITE ? req->data.len : req->len);
+
+		if (vol_op_has(req->op, TRAIT_CHANGES_DATA) && (off / bytes == b->no || end / bytes == b->no))
+			return true;
+	}
+	return false;
+}
+
+/* A change of a clone must know at one moment that the pages at both its edges are not inherited (io/lift.c).
+ * Eviction forgets that, so the request could read each of them again while it loses the other. */
+static bool is_awaited_edge(const struct block *b)
+{
+	return b->own && (has_edge_in(b->f->engine.waiting, b) || has_edge_in(b->f->blocks.no_room, b));
+}
+
 /* Called between events, when no function has a pointer to a block. Blocks that must stay are moved to the
  * end of the list, so that the next call begins with others. That includes all blocks of a file that is being
  * scanned. */
@@ -56,7 +77,8 @@ void blocks_evict(struct volume *v)
 		struct block *b = v->blocks.clean_lru;
 		struct file *f = b->f;
 
-		if ((f->blocks.learns && !keeps_evicted(f)) || f->blocks.scans || b->retain || b->lifts) {
+		if ((f->blocks.learns && !keeps_evicted(f)) || f->blocks.scans || b->retain || b->lifts ||
+		    is_awaited_edge(b)) {
 			DL_DELETE(v->blocks.clean_lru, b);
 			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;

@@ -2,6 +2,24 @@
 #include "hint-server/catalog/catalog.h"
 #include "tests/sim/scenarios/snapshots/shots.h"
 
+/* Each change has its edges in two blocks, and the holder evicts every block that it may. */
+static void change_evicted_edges(struct cluster *c, uint32_t clone)
+{
+	const uint32_t before_boundary = BLOCK_PAGES * PAGE_BYTES / 512 - 1;
+	struct client *b;
+
+	c->shape.evicts = true;
+	stage_reboot(c, cluster_access_id(2), true);
+	stage_wait(c, NSEC_SEC);
+	b = stage_client(c, 2);
+	shots_write(b, clone, before_boundary, 2);
+	stage_wait(c, NSEC_SEC);
+	shots_write(b, clone, before_boundary, 2);
+	stage_wait(c, NSEC_SEC);
+	shots_need(c, stage_punch(b, clone, before_boundary, 2) == 0, "a punch in two evicted blocks");
+	shots_read_file(b, clone);
+}
+
 /* The units of file 0 are 512 bytes. */
 void scenario_s20(struct cluster *c)
 {
@@ -16,6 +34,7 @@ void scenario_s20(struct cluster *c)
 	           "a punch and a cut");
 	shots_write(a, clone, 170, 1);
 	shots_read_file(a, clone);
+	change_evicted_edges(c, clone);
 	stage_end(c);
 }
 
