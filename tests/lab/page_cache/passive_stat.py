@@ -5,9 +5,11 @@ Whatever opens the file gets the recovered size, also if it never asks for it.
 usage: passive_stat.py BINDIR DIRECTORY
 """
 
+import contextlib
 import ctypes
 import mmap
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -29,9 +31,10 @@ LIBC.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_in
 WRITER = f"""
 import os, sys
 fds = [os.open(path, os.O_RDWR | os.O_CREAT) for path in sys.argv[1:]]
+content = bytes(1 + n % 251 for n in range({GROWN}))
 for line in sys.stdin:
     for fd in fds:
-        os.pwrite(fd, bytes(1 + n % 251 for n in range(int(line))), 0)
+        os.pwrite(fd, content[:int(line)], 0)
         if int(line) == {SYNCED}:
             os.fsync(fd)
     print(flush=True)
@@ -63,7 +66,7 @@ def by_mapping(fd):
 
 
 def by_copy(fd):
-    with open(os.readlink(f"/proc/self/fd/{fd}") + ".copy", "w+b") as f:
+    with open("copy", "w+b") as f:
         os.copy_file_range(fd, f.fileno(), 2 * GROWN, 0, 0)
         return f.read()
 
@@ -84,11 +87,33 @@ def open_with_late_replica(path, core):
     return fd
 
 
+def check(files, core):
+    grown = 0
+    for name, read in files:
+        fd = open_with_late_replica(name, core)
+        got, size = read(fd), os.fstat(fd).st_size
+        os.close(fd)
+        expect(size in (SYNCED, GROWN) and got == CONTENT[:size], f"{name} has {size} bytes, and gives {len(got)}")
+        grown += size == GROWN
+    print(f"{grown} of {len(files)} files were recovered with another size")
+    expect(grown, "no recovery has found another size, so the test shows nothing")
+
+
+@contextlib.contextmanager
+def covered(mount):
+    """The server's helpers cannot reach the mount then, unlike a program that is in it already."""
+    subprocess.run(["mount", "-t", "tmpfs", "cover", mount], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", mount], check=True)
+
+
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
     a, b = cluster.sites[:2]
-    files = {f"{read.__name__}-{n}": read for n in range(3) for read in (by_read, by_sendfile, by_mapping, by_copy)}
+    files = {f"{read.__name__}-{n}": read for read in (by_sendfile, by_mapping, by_copy, by_read) for n in range(4)}
     writer = subprocess.Popen([sys.executable, "-c", WRITER, *(f"{cluster.mount(a)}/{name}" for name in files)], text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     write(writer, SYNCED)
@@ -97,23 +122,24 @@ def test(cluster):
     others = [core for site in cluster.sites[1:] for core in cluster.of("core", site)]
     for core in others:
         core.signal(signal.SIGSTOP)
-    write(writer, GROWN)
+    # Silent servers are soon disconnected, and their reserved space is void. A write that comes later waits for ever.
+    print(GROWN, file=writer.stdin, flush=True)
+    select.select([writer.stdout], [], [], 5)
     time.sleep(2)   # The attribute records go to the writer's own site within a second.
     kill([*cluster.of("access", a), *others])
     start(others)
     writer.kill()
     writer.wait()
-    grown = set()
-    os.stat(f"{cluster.mount(b)}/by_read-0")    # This waits until the writer's session has expired.
-    for name, read in files.items():
-        fd = open_with_late_replica(f"{cluster.mount(b)}/{name}", cluster.of("core", a)[0])
-        got, size = read(fd), os.fstat(fd).st_size
-        os.close(fd)
-        expect(size in (SYNCED, GROWN) and got == CONTENT[:size], f"{name} has {size} bytes, and gives {len(got)}")
-        if size == GROWN:
-            grown.add(name)
-    print(f"{len(grown)} of {len(files)} files were recovered with another size")
-    expect(grown, "no recovery has found another size, so the test shows nothing")
+    mount, late, cases = os.path.abspath(cluster.mount(b)), cluster.of("core", a)[0], list(files.items())
+    before = os.getcwd()
+    os.chdir(mount)
+    try:
+        os.stat("by_read-0")    # This waits until the writer's session has expired.
+        check(cases[::2], late)
+        with covered(mount):
+            check(cases[1::2], late)
+    finally:
+        os.chdir(before)
 
 
 if __name__ == "__main__":
