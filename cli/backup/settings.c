@@ -27,7 +27,7 @@ static bool keep_given(const struct ctl *c, uint64_t *out)
 
 static bool seconds_given(const struct ctl *c, const struct command_option *option, uint64_t *out)
 {
-	nsec_t time;
+	nsec_t time = 0;
 
 	if (!ctl_has(c, option))
 		return true;

@@ -105,7 +105,7 @@ static bool fetch(struct ctl *c, int64_t since_ms, struct incident_row_list *out
 		}
 	} while (part.more && part.incidents.n > 0);
 	for (size_t i = newest_first.n; i > 0; i--)
-		LIST_APPEND(ctl_arena(), out, newest_first.at[i - 1]);
+		list_append(ctl_arena(), out, newest_first.at[i - 1]);
 	return true;
 }
 

@@ -28,7 +28,7 @@ void notify_take_settings(struct notify_state *state, const struct notify_settin
 		return;
 	for (size_t i = 0; i < cluster->mail.n && i < NOTIFY_ADDRESSES_MAX; i++)
 		if (notify_is_address(cluster->mail.at[i]))
-			LIST_APPEND(ctl_arena(), &mail, cluster->mail.at[i]);
+			list_append(ctl_arena(), &mail, cluster->mail.at[i]);
 	for (size_t i = state->channels.n; i-- > 0;)
 		if (channel_is_mail(state->channels.at[i]) && !texts_equal(&mail, &state->mail))
 			list_remove(&state->channels, i);

@@ -124,6 +124,6 @@ struct trash_nodes choose_to_purge(const struct trash_page *list, uint64_t id)
 	}
 	for (size_t i = nodes.n; i-- > 0;)
 		if (nodes.at[i]->chosen)
-			LIST_APPEND(ctl_arena(), &chosen, nodes.at[i]);
+			list_append(ctl_arena(), &chosen, nodes.at[i]);
 	return chosen;
 }

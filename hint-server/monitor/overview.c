@@ -169,7 +169,7 @@ static void add_projects(const struct view *v, unsigned rows, struct arena *a, s
 	struct any_list sorted = {0};
 
 	for (unsigned i = 0; i < v->projects.n; i++)
-		LIST_APPEND(a, &sorted, &v->projects.row[i]);
+		list_append(a, &sorted, &v->projects.row[i]);
 	list_sort(&sorted, busiest_first);
 	for (unsigned i = 0; i < MIN(v->projects.n, rows); i++) {
 		const struct project_row *p = sorted.at[i];

@@ -99,7 +99,7 @@ static bool may_stop(const char *const *lines, unsigned machines, unsigned which
 
 	for (size_t i = 0; i < status->servers.n; i++)
 		if (which >> i & 1)
-			LIST_APPEND(ctl_arena(), &stopped, status->servers.at[i]);
+			list_append(ctl_arena(), &stopped, status->servers.at[i]);
 	ok = ctl_may_stop_all(status, &stopped, &why);
 	cr_assert_not_null(strstr(why, words), "%s", why);
 	mem_free(why);
