@@ -924,7 +924,7 @@ const struct planted_bug planted_bugs[] = {
         {"purge-untold", "T5: a reader that has returned keeps its lease on a file that was purged",
          BUGS(HINT_BUG_PURGE_UNTOLD), BY_SCENARIO("t5")},
         {"reader-kept", "T5: or the file is purged although that reader has recovered it and holds it",
-         BUGS(CATALOG_BUG_READER_KEPT), BY_SCENARIO("t5")},
+         BUGS(CATALOG_BUG_READER_KEPT, VOLUME_BUG_PURGED_READ), BY_SCENARIO("t5")},
         {"purge-shuts-out", "T5: a purge ends the session of a former reader that is cut off",
          BUGS(HINT_BUG_PURGE_SHUTS_OUT), BY_SCENARIO("t5-cut")},
         {"pinned-served", "S19: a reader returns to a deleted file with a snapshot, and reads zeros",
