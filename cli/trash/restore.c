@@ -53,6 +53,18 @@ static void note(struct trash_restore_result *r, struct trash_node *node, const 
 		LIST_APPEND(ctl_arena(), outcome == TRASH_RESTORED ? &r->restored : &r->merged, node->entry);
 }
 
+/* An order whose answer is late is sent again, and its copy is refused since the entries are back by then. The
+ * leader counts those as restored when it is asked once more. */
+static bool send_order(struct ctl *c, const struct trash_order *request, struct trash_restore_reply *reply)
+{
+	struct admin_refusal refusal;
+	const int rc = TRY_LEADER(c, trash_restore, request, reply, &refusal);
+
+	if (rc == -EREMOTEIO && strcmp(refusal.code, "STALE") == 0)
+		return CALL_LEADER(c, trash_restore, request, reply);
+	return rc == -EREMOTEIO ? fail("%s", refusal.error) : rc == 0;
+}
+
 static bool order(struct ctl *c, struct trash_restore_result *r, const struct trash_nodes *batch)
 {
 	struct trash_order request = {0};
@@ -60,7 +72,7 @@ static bool order(struct ctl *c, struct trash_restore_result *r, const struct tr
 
 	FOR_EACH_IN(node, batch)
 		numbers_append(ctl_arena(), &request.ids, node->entry->id);
-	if (!CALL_LEADER(c, trash_restore, &request, &reply))
+	if (!send_order(c, &request, &reply))
 		return false;
 	for (size_t i = 0; i < batch->n; i++)
 		note(r, batch->at[i],
