@@ -13,7 +13,11 @@ if(TARGET dc_ctl)
 	foreach(name ask ask_connect ask_connected ask_pause clock_boottime clock_wall geteuid gethostname getrandom setmntent)
 		target_link_options(transcript_distcloud PRIVATE LINKER:--wrap=${name})
 	endforeach()
-	foreach(part commands backups mail)
+	set(parts mail)
+	if(NOT DC_SANITIZE) # with a sanitizer, their 1,400 commands take minutes
+		list(APPEND parts commands backups)
+	endif()
+	foreach(part ${parts})
 		dc_test(recorded_${part} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recorded/transcripts/compare.py
 			${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${part} LABELS unit check SECONDS 10)
 	endforeach()
