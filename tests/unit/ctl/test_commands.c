@@ -127,15 +127,16 @@ Test(commands, a_mistake_is_named, .init = cr_redirect_stderr)
 		"revive; see distcloud drill --help\n");
 }
 
+static const struct table_column columns[] = {
+	{"ID", 3, 2, CELL(status_server, id)},
+	{"SITE", -6, 1, CELL(status_server, site)},
+	{"FREE", 8, 2, CELL_SIZE(status_server, free)},
+	{"HOST", 0, 0, CELL(status_server, host)},
+	{0},
+};
+
 Test(table, counts_characters_and_cuts_no_cell, .init = cr_redirect_stdout)
 {
-	static const struct table_column columns[] = {
-		{"ID", 3, 2, CELL(status_server, id)},
-		{"SITE", -6, 1, CELL(status_server, site)},
-		{"FREE", 8, 2, CELL_SIZE(status_server, free)},
-		{"HOST", 0, 0, CELL(status_server, host)},
-		{0},
-	};
 	struct status_server_list rows = {0};
 
 	LIST_NEW(ctl_arena(), &rows, .id = 7, .site = "köln", .free = 1536, .host = "a");
