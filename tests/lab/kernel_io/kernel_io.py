@@ -19,8 +19,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab.monitoring.watching import cut_off
-from lab.operations.listings import state_of
+from lab.monitoring.watching import cut_off, state_of
 from lab.restart import successors
 from cluster import Cluster, Failure, main_guard, wait_for
 

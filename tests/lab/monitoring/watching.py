@@ -97,3 +97,8 @@ def cut_off(cluster, site):
 
 def incidents(cluster, words):
     return [i for i in json.loads(cluster.distcloud("--json", "incidents")) if words in i["text"]]
+
+
+def state_of(cluster, server):
+    said = cluster.distcloud("--json", "server", "list", well=(0, 2))
+    return next((s["state"] for s in (json.loads(said) if said.startswith("[") else ()) if s["id"] == server.id), None)

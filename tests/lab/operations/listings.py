@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.durability.homes import Group
-from lab.monitoring.watching import cut_off, expect, host, request, serve_http
+from lab.monitoring.watching import cut_off, expect, host, request, serve_http, state_of
 from lab.operations.last_known import error_of, last_known
 from cluster import Cluster, main_guard, run, wait_for
 
@@ -123,11 +123,6 @@ def stats(mount, disks):
     paths = [f"{mount}/{disk}" for disk in disks]
     found = run(["find", *paths, "-size", f"{SIZE}c"], timeout=60).split()
     expect(found == paths, f"only these have their synced size: {found}")
-
-
-def state_of(cluster, server):
-    said = cluster.distcloud("--json", "server", "list", well=(0, 2))
-    return next((s["state"] for s in (json.loads(said) if said.startswith("[") else ()) if s["id"] == server.id), None)
 
 
 def may_stop(cluster, server, open_files, unknown):
