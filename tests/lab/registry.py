@@ -541,6 +541,7 @@ TESTS = [
                  needs="nft strace", megabytes=600),
             full("proxmox_sites", 65, words="all_guests foreseen schedules_follow schedules_fire", needs="nft strace",
                  megabytes=600),
+            full("proxmox_starts", 50, words="under_ha unfit_node firewall restored", needs="qemu-system-x86_64", megabytes=600),
             full("proxmox_guests", 70, words="by_file by_nbd qcow2_by_nbd", needs="qemu-system-x86_64 syslinux",
                  limit=1200),
             soak("proxmox-8", "the plug-in in the real storage layer of Proxmox VE 8, from the checkouts in PVE_SOURCES",

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab import registry
 from lab.monitoring.watching import expect
 from lab.nbd import nbd_lab
-from lab.proxmox import pve_disks, pve_guests, pve_listings, pve_moves, pve_sites, pve_storages, pve_tasks
+from lab.proxmox import pve_disks, pve_guests, pve_listings, pve_moves, pve_restore, pve_sites, pve_starts, pve_storages, pve_tasks
 from lab.proxmox.pve_nodes import Node
 from lab.vm.writing_guest import kernel
 from cluster import Cluster, main_guard
@@ -27,6 +27,7 @@ PARTS = {part.__name__: part for part in (
     pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.disturbed,
     pve_moves.partitioned, pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
     pve_sites.all_guests, pve_sites.foreseen, pve_sites.schedules_follow, pve_sites.schedules_fire,
+    pve_starts.under_ha, pve_starts.unfit_node, pve_starts.firewall, pve_restore.restored,
     pve_storages.hung, pve_storages.unmounted)}
 NAMES = sys.argv[3:] or list(PARTS)
 

@@ -140,7 +140,11 @@ def move(lab):
     roll_back(lab.west, volids[:1], "monday")
     guest.monday.check(lab.west.file(volids[0]))
 
+    write(f"{lab.west.etc}/ha/resources.cfg", "vm: 101\n")
+    lab.west.configure(101, read(lab.west.config_path(101)).replace("name: db", "name: under-ha"), "pool")
     lab.east2.command("move", lab.west.directory("pool"), 101, "--storage", "dc", "--vmid", 311)
+    os.unlink(f"{lab.west.etc}/ha/resources.cfg")
+    expect("description\nonboot: 1\n" in read(lab.east2.config_path(311)), "nothing would start the guest that was under HA")
     guest.monday.check(lab.east2.file("dc:311/vm-311-disk-0.raw", "monday"))
 
 

@@ -50,13 +50,14 @@ def install(cluster, tree):
         sources = f"{os.environ.get('PVE_SOURCES') or '$PVE_SOURCES'}/{VERSION}"
         layers = [f"{sources}/{name}/src/PVE" for name in ("pve-common", "pve-storage")]
         expect(all(map(os.path.isdir, layers)), f"{sources} must have pve-common and pve-storage: see cli/proxmox/README.md")
-    for layer in (*layers, f"{HERE}/pmxcfs/PVE"):
+    for layer in (*layers, f"{HERE}/pmxcfs/PVE", f"{HERE}/node/PVE"):
         shutil.copytree(layer, perl, dirs_exist_ok=True)
     for module in UNUSED if IS_REAL else ():
         write(f"{perl}/{module.replace('::', '/')}.pm", f"package PVE::{module};\n1;\n")
     os.symlink("/bin/true", f"{tree}/usr/sbin/udevadm")     # the real layer waits for udev whenever a device has changed
     for name in "qm", "pct":
         shutil.copy(f"{HERE}/qm.pl", f"{tree}/usr/sbin/{name}")
+    os.symlink("/usr/bin/qemu-system-x86_64", f"{tree}/usr/sbin/kvm")
     os.symlink(f"{cluster.bindir}/distcloud", f"{tree}/usr/sbin/distcloud")
     os.makedirs(f"{tree}/etc/pve")
     os.makedirs(f"{tree}/etc/distcloud")

@@ -3,7 +3,8 @@ package Distcloud::Proxmox::Copies;
 # The directory guests/ of a storage, which only root can read:
 #
 #   cluster     the Proxmox cluster that the storage belongs to
-#   VMID.json   a guest's configuration and firewall rules, and where its storages are
+#   VMID.json   a guest's configuration and firewall rules, and where its storages are. With rules it has
+#               {datacenter_firewall}, 0 or 1, and under HA it has {ha} (HA.pm). 0.4.0 saves neither, and ignores both
 #   VMID.move   a move of that guest to another cluster (Move.pm)
 #
 # A copy stays for as long as the guest has a disk here, whatever becomes of its cluster.
@@ -19,7 +20,9 @@ use PVE::Cluster;
 use PVE::INotify;
 
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Firewall;
 use Distcloud::Proxmox::Guard;
+use Distcloud::Proxmox::HA;
 use Distcloud::Proxmox::System qw(json names_in read_file trusted write_file);
 
 sub cluster_name () {
@@ -111,15 +114,19 @@ sub refresh ($storeid, $storages, $only = undef) {
     my ($storage, $images) = $storages->{$storeid}->@{qw(path images)};
     my $node = trusted(PVE::INotify::nodename());
     claim($storage);
+    my ($ha, $is_firewall_on) = (Distcloud::Proxmox::HA::states(), Distcloud::Proxmox::Firewall::is_on_in_datacenter());
     for my $type (qw(qemu-server lxc)) {
         for my $vmid (map { /\A(\d+)[.]conf\z/a } names_in("/etc/pve/nodes/$node/$type")) {
             next if $vmid ne ($only // $vmid) || !Distcloud::Proxmox::Disks::names("$images/$vmid");
             my $config = read_file("/etc/pve/nodes/$node/$type/$vmid.conf") // next;
+            my $rules = Distcloud::Proxmox::Firewall::rules_of($vmid);
             my $text = json()->encode({
                 type => $type,
                 config => $config,
-                firewall => scalar(read_file("/etc/pve/firewall/$vmid.fw")),
+                firewall => $rules,
                 storages => _relative($storages, $storage),
+                defined($rules) ? (datacenter_firewall => $is_firewall_on) : (),
+                $ha->{$vmid} ? (ha => $ha->{$vmid}) : (),
             });
             my $path = "$storage/guests/$vmid.json";
             write_file($path, $text) if $text ne (read_file($path) // '');

@@ -5,6 +5,7 @@ package Distcloud::Proxmox::Failover;
 #   record    of its move, if that has ended; otherwise {error}
 #   start     with --start: 'started', 'runs' (already), 'held' by its obstacles, or 'failed' with {error}.
 #             Undef for one without onboot
+#   is_off    with --start: it has no onboot, is no template, and does not run
 
 use v5.36;
 
@@ -13,6 +14,7 @@ use List::Util qw(any);
 use POSIX ();
 use Storable qw(freeze thaw);
 
+use Distcloud::Proxmox::HA;
 use Distcloud::Proxmox::Settings;
 use Distcloud::Proxmox::Site;
 use Distcloud::Proxmox::System qw(run_program trusted);
@@ -90,18 +92,26 @@ sub review ($move, $guest) {
     my $arrival = $guest->{record} // return;
     my $config = $move->arrived_here($arrival);
     $guest->{obstacles} = [defined($config)
-        ? Distcloud::Proxmox::Site::start_obstacles($config, $arrival->{missing}) : [move => 'it is not on this node']];
+        ? Distcloud::Proxmox::Site::obstacles_here($arrival, $config) : [move => 'it is not on this node']];
+    $guest->{ha} = Distcloud::Proxmox::HA::saved_state($arrival);
     $guest->@{qw(onboot template order up)} = Distcloud::Proxmox::Settings::summary($config)->@{qw(onboot template order up)}
         if defined($config);
     $guest->{onboot} ||= $arrival->{had_onboot} && $guest->{obstacles}->@* > 0;
     return;
 }
 
+sub _call ($guest, $verb) {
+    return run_program($guest->{record}{type} eq 'lxc' ? 'pct' : 'qm', $verb, $guest->{record}{vmid});
+}
+
+sub _runs ($guest) {
+    return scalar(_call($guest, 'status') =~ /^status: (?!stopped)/m);
+}
+
 sub _start ($guest) {
-    my ($program, $number) = ($guest->{record}{type} eq 'lxc' ? 'pct' : 'qm', $guest->{record}{vmid});
-    return 'runs' if run_program($program, 'status', $number) =~ /^status: (?!stopped)/m;
+    return 'runs' if _runs($guest);
     return 'held' if $guest->{obstacles}->@*;
-    run_program($program, 'start', $number);
+    _call($guest, 'start');
     return 'started';
 }
 
@@ -117,6 +127,9 @@ sub start_all ($move, $tell, @guests) {
         $guest->{error} = $@ =~ s/\n\z//r if $guest->{start} eq 'failed';
         $delay = $guest->{start} eq 'started' ? $guest->{up} // 0 : 0;
         $tell->($guest);
+    }
+    for my $guest (grep { $_->{record} && !$_->{start} && !$_->{template} } @guests) {
+        $guest->{is_off} = !eval { _runs($guest) };
     }
     return;
 }

@@ -28,6 +28,7 @@ use PVE::Storage;
 
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::HA;
 use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::Listing;
 use Distcloud::Proxmox::Schedules;
@@ -165,11 +166,25 @@ sub foresee ($self, $copy, $disks) {
     return ([$self->_refusals($copy)], $plan->{config}, [uniq($plan->{missing}->@*)]);
 }
 
+# Returns the configuration with the onboot that the guest gets here, and whether it is meant to run. No move turns
+# onboot on for a guest with claims on the node.
+sub _plan_onboot ($self, $plan, $ha) {
+    my $wanted = Distcloud::Proxmox::HA::as_onboot($plan->{config}, $ha);
+    my $is_changed = $wanted ne $plan->{config};
+    my $config = $self->{is_wary} || $is_changed ? Distcloud::Proxmox::Settings::without_onboot($wanted) : $wanted;
+    push($plan->{notes}->@*, "its state in HA was $ha, and HA does not move: add it to this cluster's HA") if $ha;
+    if ($config ne $wanted) {
+        push($plan->{notes}->@*, 'onboot is off now: turn it on when you have checked the configuration');
+    } elsif ($is_changed) {
+        push($plan->{notes}->@*, 'onboot is ' . ($ha eq 'started' ? 'on' : 'off') . ' now, in place of HA');
+    }
+    return ($config, Distcloud::Proxmox::Settings::summary($wanted)->{onboot});
+}
+
 sub _plan ($self, $copy, $disks, $number) {
     my $plan = $self->_translate($copy, $disks, $number, 0);
-    my $config = $self->{is_wary} ? Distcloud::Proxmox::Settings::without_onboot($plan->{config}) : $plan->{config};
-    push($plan->{notes}->@*, 'onboot is off now: turn it on when you have checked the configuration')
-        if $config ne $plan->{config};
+    my $ha = Distcloud::Proxmox::HA::saved_state($copy);
+    my ($config, $had_onboot) = $self->_plan_onboot($plan, $ha);
     my @renames;
     for my $volid (sort keys %$disks) {
         my $name = $plan->{names}{$volid};
@@ -190,7 +205,9 @@ sub _plan ($self, $copy, $disks, $number) {
         type => $copy->{type},
         copy => $copy,
         storages => $copy->{storages},
-        had_onboot => Distcloud::Proxmox::Settings::summary($plan->{config})->{onboot},
+        had_onboot => $had_onboot,
+        ha => $ha,
+        datacenter_firewall => $copy->{datacenter_firewall},
         config => $config,
         renames => \@renames,
         leaves_disks => $plan->{leaves_disks},

@@ -31,11 +31,16 @@ sub _takeover ($guest) {
         : 'only distcloud durability takeover causes it';
 }
 
+sub _is_stopped_by_ha ($guest) {
+    return ($guest->{ha} // '') eq 'stopped';
+}
+
 sub _outlook ($guest) {
     my $verdict = Distcloud::Proxmox::Site::verdict($guest);
     return 'would not start: ' . _reasons($guest) if $verdict eq 'fails';
     return 'would need a takeover: ' . _takeover($guest) if $verdict eq 'takeover';
-    return $guest->{template} ? 'would be moved, as a template' : $guest->{onboot} ? 'would start' : 'would start, but has no onboot';
+    return 'would be moved, as a template' if $guest->{template};
+    return $guest->{onboot} ? 'would start' : 'would stay off: ' . (_is_stopped_by_ha($guest) ? 'HA keeps it stopped' : 'it has no onboot');
 }
 
 sub table (@guests) {
@@ -77,11 +82,15 @@ sub summary (@guests) {
     my @moved = grep { $_->{record} } @guests;
     my @stayed = grep { !$_->{record} } @guests;
     my @idle = grep { ($_->{start} // '') =~ /\A(?:held|failed)\z/ } @guests;
+    my @stopped = grep { $_->{is_off} && _is_stopped_by_ha($_) } @guests;
+    my @manual = grep { $_->{is_off} && !_is_stopped_by_ha($_) } @guests;
     return _lines(
         @moved . ' of ' . @guests . ' guests are in this cluster.',
         @stayed ? 'Not moved: ' . _numbers(@stayed) . '. Remove the causes, and repeat the command.' : (),
         @idle ? 'Not started: ' . _numbers(@idle) . '. Check their configurations, and start them yourself.' : (),
-        @moved ? 'The old cluster still lists those that have moved. Remove each there with qm destroy or pct destroy.' : (),
+        @manual ? 'Left off, without onboot: ' . _numbers(@manual) . '. Start those that you need.' : (),
+        @stopped ? 'Left off, as HA kept them stopped: ' . _numbers(@stopped) . '.' : (),
+        @moved ? 'The old cluster still lists those that have moved. Remove each there with qm destroy or pct destroy, and --purge.' : (),
         (any { $_->{record}{leaves_disks} } @moved)
             ? 'That also deletes the disks that stay behind, so first save what you need of them.' : (),
     );
@@ -97,6 +106,7 @@ sub _object ($guest, $is_check) {
         directory => shown($guest->{source}),
         type => scalar(_type($guest)),
         name => $guest->{name},
+        ha => $guest->{ha},
         obstacles => [map { +{ kind => $_->[0], text => shown($_->[1]) } } $guest->{obstacles}->@*],
         map { $_ => $guest->{$_} ? JSON::PP::true : JSON::PP::false } qw(onboot template),
     );

@@ -26,6 +26,16 @@ sub _current ($config, $key) {
     return (map { $_->[1] } grep { $_->[0] eq $key } _live($config =~ s/^\[.*//msr))[-1] // '';
 }
 
+# A start applies the pending changes first. '' if the key is not set then.
+sub at_next_start ($config, $key) {
+    my $value = '';
+    for my $setting (_live($config)) {
+        $value = $setting->[1] if $setting->[0] eq $key;
+        $value = '' if $setting->[0] eq 'delete' && any { /\A!?\Q$key\E\z/ } split(/[\s,;]+/, $setting->[1]);
+    }
+    return $value;
+}
+
 sub _is_on ($config, $key) {
     return _current($config, $key) =~ /\A(?:1|on|yes|true)\z/i ? 1 : 0;
 }
@@ -69,6 +79,13 @@ sub lacks ($config) {
 # The lock that keeps it from starting, or undef. A start resumes a suspended guest.
 sub locked_by ($config) {
     return ($config =~ /^lock:\s*(?!suspended)(\w+)/m)[0];
+}
+
+# $onboot is 0 or 1. The description stays in front, and the snapshots stay as they are.
+sub with_onboot ($config, $onboot) {
+    return $config if _is_on($config, 'onboot') == $onboot;
+    my ($description, $current, $sections) = $config =~ /\A((?:#[^\n]*\n)*)(.*?)(^\[.*|)\z/ms;
+    return "${description}onboot: $onboot\n" . ($current =~ s/^onboot:.*\n?//mgr) . $sections;
 }
 
 # Otherwise the node's next boot would start a guest whose claims nobody has looked at.

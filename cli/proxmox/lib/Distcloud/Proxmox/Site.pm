@@ -5,6 +5,7 @@ package Distcloud::Proxmox::Site;
 #
 # A guest is {vmid, source, type, name, onboot, template, order, up}, and:
 #
+#   ha           what HA wanted of it in its cluster, if anything. {onboot} follows that (HA.pm)
 #   obstacles    [kind, text] of each reason why it would not be moved, or not started
 #   takeover_s   if it has local durability: the time after which a move takes it over, or 0 if only a command does
 #   record       of a move that has begun, or that has brought it to this node
@@ -18,6 +19,9 @@ use List::Util qw(any first max min uniq);
 use Distcloud::Proxmox::Catalog;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Firewall;
+use Distcloud::Proxmox::HA;
+use Distcloud::Proxmox::Qemu;
 use Distcloud::Proxmox::Settings;
 use Distcloud::Proxmox::System qw(distcloud_report mount_of names_in);
 
@@ -104,12 +108,27 @@ sub _describe ($guest, $type, $config) {
     return;
 }
 
-# [kind, text] of all that keeps a guest with this configuration from being started on this node.
-sub start_obstacles ($config, $missing) {
+# Before it has arrived. $saved: its copy, or the record of its move.
+sub _describe_copy ($guest, $copy, $saved) {
+    $guest->{ha} = Distcloud::Proxmox::HA::saved_state($saved);
+    return _describe($guest, $copy->{type}, Distcloud::Proxmox::HA::as_onboot($copy->{config}, $guest->{ha}));
+}
+
+# [kind, text] of all that keeps a guest with this configuration and these firewall rules from being started on this
+# node. $saved: its copy, or the record of its move.
+sub _start_obstacles ($saved, $config, $missing, $rules) {
     my $lock = Distcloud::Proxmox::Settings::locked_by($config);
     my @obstacles = ((map { [disk => $_] } @$missing), $lock ? [lock => "it is locked ($lock)"] : ());
     return @obstacles if Distcloud::Proxmox::Settings::summary($config)->{template};
-    return @obstacles, Distcloud::Proxmox::Settings::claims($config), Distcloud::Proxmox::Settings::lacks($config);
+    return @obstacles, Distcloud::Proxmox::Settings::claims($config), Distcloud::Proxmox::Settings::lacks($config),
+        $saved->{type} eq 'lxc' ? () : Distcloud::Proxmox::Qemu::lacks($config),
+        Distcloud::Proxmox::Firewall::lacks($rules, $saved->{datacenter_firewall});
+}
+
+# The same for a guest that is on this node. What could not be checked is left to Proxmox VE, which refuses it itself.
+sub obstacles_here ($arrival, $config) {
+    my $rules = Distcloud::Proxmox::Firewall::rules_of($arrival->{vmid});
+    return grep { $_->[0] ne 'unknown' } _start_obstacles($arrival, $config, $arrival->{missing}, $rules);
 }
 
 # False for a guest that has left, unless it is on this node.
@@ -122,18 +141,19 @@ sub _examine ($self, $guest, $has_record) {
     my $disks = $copy && !$is_under_way ? $self->_disks($guest, $move->image_directories($copy)) : {};
     if ($is_under_way) {
         $guest->{record} = $latest;
-        _describe($guest, $copy->@{qw(type config)});
-        push($guest->{obstacles}->@*, start_obstacles($latest->@{qw(config missing)}));
+        _describe_copy($guest, $copy, $latest);
+        push($guest->{obstacles}->@*, _start_obstacles($latest, $latest->@{qw(config missing)}, $copy->{firewall}));
         push($guest->{obstacles}->@*, [move => "it is being moved to the cluster $latest->{cluster}"])
             if $latest->{cluster_id} ne Distcloud::Proxmox::Copies::cluster_id();
     } elsif (any { !/-cloudinit/ } keys %$disks) {
-        _describe($guest, $copy->@{qw(type config)});
+        _describe_copy($guest, $copy, $copy);
         my ($refusals, @outcome) = $move->foresee($copy, $disks);
-        push($guest->{obstacles}->@*, (map { [move => $_] } @$refusals), start_obstacles(@outcome));
+        push($guest->{obstacles}->@*, (map { [move => $_] } @$refusals), _start_obstacles($copy, @outcome, $copy->{firewall}));
     } else {
         my $config = ($latest && !$self->{is_check} ? $move->arrived_here($latest) : undef) // return 0;
         _describe($guest, $latest->{type}, $config);
-        $guest->@{qw(record obstacles takeover_s)} = ($latest, [start_obstacles($config, $latest->{missing})], undef);
+        $guest->@{qw(record obstacles takeover_s)} = ($latest, [obstacles_here($latest, $config)], undef);
+        $guest->{ha} = Distcloud::Proxmox::HA::saved_state($latest);
     }
     return 1;
 }
