@@ -117,6 +117,7 @@ struct export {
 	struct header inner;   /* of the disk itself */
 	bool was_lost;         /* a neighbour builds on an export of this name and snapshot */
 	int dir, fd;
+	int write_error;
 	struct ranges ranges;
 	struct qcow2 image;
 };
@@ -393,8 +394,10 @@ static bool open_part(struct export *e)
 		(void)discard_at(e->dir, e->part, 0); /* or the open says why not */
 	shut(left);
 	e->fd = busy ? -1 : openat(e->dir, e->part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
-	if (e->fd < 0 && !busy)
-		return fail("%s.part: %s", shown(e->to, NULL), err_text(-errno));
+	if (e->fd < 0 && !busy) {
+		e->write_error = -errno;
+		return fail("%s.part: %s", shown(e->to, NULL), err_text(e->write_error));
+	}
 	if (busy || (flock(e->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK) || fstat(e->fd, &st) < 0 ||
 	    st.st_nlink == 0)
 		return fail("another export is writing %s.part", shown(e->to, NULL));
@@ -414,6 +417,7 @@ static bool write_image(struct export *e, const char *what)
 		rc = file_publish(e->dir, e->part, e->name);
 	if (rc == 0)
 		return true;
+	e->write_error = unread ? 0 : rc;
 	(void)discard_at(e->dir, e->part, 0);
 	return fail("nothing is exported: cannot %s %s: %s", unread ? "read" : "write",
 	            shown(unread ? e->new.path : e->to, NULL), err_text(rc));
@@ -432,6 +436,7 @@ bool export_write(struct export_order *o)
 	}
 	written = plan(&e) && open_part(&e) && write_image(&e, o->what);
 	o->data_bytes = ranges_bytes(&e.ranges, true);
+	o->write_error = e.write_error;
 	mem_free(e.ranges.at);
 	mem_free(e.backing);
 	mem_free(e.part);

@@ -43,6 +43,7 @@ static bool take_extension(uint32_t type, struct span e, struct header *h)
 	switch (type) {
 	case QCOW2_EXTENSION_BACKING_FORMAT:
 		h->backing_is_qcow2 = e.len == 5 && begins(e, "qcow2", 5);
+		h->backing_is_raw = e.len == 3 && begins(e, "raw", 3);
 		return true;
 	case EXTENSION_DATA_FILE:
 		return take_name(e, 0, e.len, &h->data_file);

@@ -19,7 +19,7 @@ struct header {
 	unsigned bits, refcount_order;
 	uint64_t size, refcount_table, refcount_clusters;
 	bool corrupt; /* QEMU has marked it so */
-	bool backing_is_qcow2;
+	bool backing_is_qcow2, backing_is_raw;
 	bool labelled; /* it is an export */
 	bool knows_parent; /* not an export of 0.3.0 */
 	struct qcow2_label label;

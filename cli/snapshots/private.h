@@ -38,16 +38,6 @@ struct copying {
 };
 MUST_CHECK int work_copy(struct copying *job);
 
-/* --- apart_sys.c --- */
-
-struct apart {
-	unsigned jobs, seconds; /* a job is killed after so long */
-	void (*run)(void *ctx, unsigned job, struct turn_result_list *turns); /* in a child process */
-	void *ctx;
-};
-/* Runs several at a time. Returns a report for each, which is `invalid` if it has died or was killed. */
-struct turn_report *apart_on_each(const struct apart *a);
-
 /* --- delete.c --- */
 
 /* For a schedule: deletes what no export holds. `deleted` gets its name if that was all. `orphans` may

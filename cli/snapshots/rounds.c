@@ -1,6 +1,7 @@
 /* Runs the cluster's schedules: each mount, each schedule there, and each of its guests is a process. */
 #include "cli/snapshots/schedule.h"
 
+#include "cli/snapshots/apart.h"
 #include "common/base/clock.h"
 #include "common/base/project.h"
 
@@ -69,8 +70,9 @@ static void turn_of_guest(const struct round *r, const struct place *guest, stru
 }
 
 /* Appends one turn or none. */
-static void run_guest(void *ctx, unsigned job, struct turn_result_list *turns)
+static void run_guest(void *ctx, unsigned job, void *result)
 {
+	struct turn_result_list *turns = &((struct turn_report *)result)->turns;
 	struct round *r = ctx;
 	struct place guest;
 	int rc;
@@ -89,7 +91,8 @@ static void run_guest(void *ctx, unsigned job, struct turn_result_list *turns)
 
 static void run_guests(struct round *r, struct turn_result_list *turns)
 {
-	const struct apart apart = {r->s.each ? r->guests.n : 1, GUEST_SECONDS, run_guest, r};
+	const struct apart apart = {r->s.each ? r->guests.n : 1, GUEST_SECONDS, run_guest, r,
+	                            .result = schema_turn_report()};
 	const struct turn_report *results = apart_on_each(&apart);
 
 	for (unsigned i = 0; i < apart.jobs; i++) {
@@ -217,8 +220,9 @@ static int open_found(const struct place *top, const struct found *f, struct pla
 	return rc == 0 && out->st.st_ino != f->s.dir ? -ENOENT : rc;
 }
 
-static void run_found(void *ctx, unsigned job, struct turn_result_list *turns)
+static void run_found(void *ctx, unsigned job, void *result)
 {
+	struct turn_result_list *turns = &((struct turn_report *)result)->turns;
 	const struct mount *m = ctx;
 	const struct found *f = m->due[job].found;
 	struct schedules all = {0};
@@ -285,8 +289,9 @@ static void gather(const struct apart *apart, const char *dir, struct turn_resul
 			add_failure(turns, dir, &(struct schedule){0}, machine_time_s());
 }
 
-static void run_mount(void *ctx, unsigned job, struct turn_result_list *turns)
+static void run_mount(void *ctx, unsigned job, void *result)
 {
+	struct turn_result_list *turns = &((struct turn_report *)result)->turns;
 	const char *dir = ((const struct text_list *)ctx)->at[job];
 	struct mount m = {.top = {.dir = mem_printf("%s", dir), .fd = open(dir, OPEN_DIR)}};
 	int rc = m.top.fd < 0 || fstat(m.top.fd, &m.top.st) < 0 ? -errno : 0;
@@ -294,7 +299,8 @@ static void run_mount(void *ctx, unsigned job, struct turn_result_list *turns)
 	if (rc == 0)
 		rc = schedules_find(m.top.fd, true, OF_PROJECT_MAX, &m.all);
 	if (rc == 0 && m.all.n > 0) {
-		const struct apart apart = {find_due(&m), SCHEDULE_SECONDS, run_found, &m};
+		const struct apart apart = {find_due(&m), SCHEDULE_SECONDS, run_found, &m,
+		                            .result = schema_turn_report()};
 
 		tell_clock(m.all.now_s);
 		gather(&apart, dir, turns);
@@ -310,6 +316,8 @@ static void run_mount(void *ctx, unsigned job, struct turn_result_list *turns)
 void rounds_run_due(struct turn_result_list *turns)
 {
 	struct text_list mounts = mounts_of_root();
+	const struct apart apart = {(unsigned)mounts.n, MOUNT_SECONDS, run_mount, &mounts,
+	                            .result = schema_turn_report()};
 
-	gather(&(const struct apart){(unsigned)mounts.n, MOUNT_SECONDS, run_mount, &mounts}, "/", turns);
+	gather(&apart, "/", turns);
 }

@@ -10,7 +10,6 @@
 #include "cli/snapshots/private.h"
 
 #define KEEP_MAX 250u /* below the limit of a file's snapshots, which each period's turn exceeds by one */
-#define DISK_BYTES_MIN (1u << 20) /* a smaller file is taken for a note or a configuration */
 #define SCHEDULES_TIMER "distcloud-schedules.timer"
 
 /* --- schedule_store.c --- */

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define SNAPSHOTS_DIR ".snapshots"
+#define DISK_BYTES_MIN (1u << 20) /* a smaller file is taken for a note or a configuration */
 #define OPEN_FILE (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) /* root works in users' directories */
 #define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
@@ -109,6 +110,7 @@ struct export_order {
 	int new_fd, old_fd;
 	const struct facts *new, *old;
 	uint64_t data_bytes; /* out */
+	int write_error; /* out: 0, or the negative errno by which `dir` has refused the export */
 };
 
 bool export_write(struct export_order *order);
