@@ -16,6 +16,7 @@ if(TARGET dc_net)
 	endforeach()
 	install(FILES systemd/distcloud-backup.timer systemd/distcloud-drill.timer systemd/distcloud-fault.socket
 		DESTINATION lib/systemd/system)
+	install(FILES systemd/without-gaps.conf DESTINATION lib/systemd/system/distcloud-backup.timer.d)
 	set(wants ${CMAKE_CURRENT_BINARY_DIR}/multi-user.target.wants)
 	file(MAKE_DIRECTORY ${wants})
 	file(CREATE_LINK ../distcloud-wait.service ${wants}/distcloud-wait.service SYMBOLIC)

@@ -71,6 +71,7 @@
 	ROW(backup_unschedule, TASK_DISASTERS) \
 	ROW(backup_list, TASK_DISASTERS) \
 	ROW(backup_verify, TASK_DISASTERS) \
+	ROW(backup_prune, TASK_DISASTERS) \
 	ROW(backup_restore, TASK_DISASTERS) \
 	ROW(catalog_save, TASK_DISASTERS) \
 	ROW(catalog_verify, TASK_DISASTERS) \

@@ -46,11 +46,12 @@ static bool is_sound(const struct run *r)
 	return !r->fault && !r->is_unproven;
 }
 
-/* The first run of the chain that has the oldest of those to keep. Only this job's sound runs count. */
+/* The first run of the chain that has the oldest of those to keep. Only this job's sound runs count. A run
+ * that is dated in the future is as old as the next one that is not, or it would keep all later ones. */
 static unsigned first_kept(const struct night *n, const struct history *h)
 {
-	const char *since = h->at[h->n - 1]->m.since;
-	uint64_t counted = 0;
+	const char *since = history_last_known(h)->m.since;
+	uint64_t counted = 0, time_ms = n->time_ms;
 	unsigned first = h->n - 1;
 
 	for (unsigned i = h->n; i-- > 0;) {
@@ -58,8 +59,10 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 
 		if (r->is_known && strcmp(r->m.since, since) != 0)
 			break;
+		if (r->is_known && r->m.time_ms <= n->time_ms)
+			time_ms = r->m.time_ms;
 		if (counted < n->settings->keep ||
-		    (r->is_known && r->m.time_ms + 1000 * n->settings->min_age_s > n->time_ms))
+		    (r->is_known && time_ms + 1000 * n->settings->min_age_s > n->time_ms))
 			first = i;
 		counted += is_sound(r) && strcmp(r->m.mark, n->mark) == 0;
 	}
@@ -70,11 +73,15 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 	return first;
 }
 
-static bool is_in_later_run(const struct history *h, unsigned from, const char *file)
+/* Another file of its name stands in for a configuration, which editors replace, but not for a disk. */
+static bool is_in_later_run(const struct history *h, unsigned from, const struct saved *file)
 {
-	for (unsigned i = from; i < h->n; i++)
-		if (is_sound(h->at[i]) && manifest_file(&h->at[i]->m, file))
+	for (unsigned i = from; i < h->n; i++) {
+		const struct saved *later = is_sound(h->at[i]) ? manifest_file(&h->at[i]->m, file->name) : NULL;
+
+		if (later && (later->origin == file->origin || file->size < DISK_BYTES_MIN))
 			return true;
+	}
 	return false;
 }
 
@@ -92,9 +99,12 @@ static char *why_spared(const struct night *n, const struct history *h, unsigned
 
 		if (strcmp(m->mark, n->mark) != 0)
 			return mem_printf("was made on another machine, or under another path of the target");
-		for (unsigned k = 0; k < m->files.n; k++)
-			if (!is_in_later_run(h, to, m->files.at[k]->name) && !is_passing(m->files.at[k]->name))
-				return mem_printf("has the last copy of %s", shown(m->files.at[k]->name, NULL));
+		FOR_EACH_IN(s, &m->files)
+			if (!is_in_later_run(h, to, s) && !is_passing(s->name))
+				return mem_printf("has the last copy of %s%s", shown(s->name, NULL),
+				                  manifest_file(&history_last_known(h)->m, s->name)
+				                          ? " before it was replaced"
+				                          : "");
 	}
 	return NULL;
 }
@@ -114,16 +124,37 @@ static bool plan_chain(const struct night *n, struct history *h, unsigned from, 
 	return goes;
 }
 
+/* A guest whose only disk is replaced every day looks like a new one each time. */
+static void warn_of_pile(const struct history *h, unsigned first_own, struct guest_result *row)
+{
+	const char *since = "";
+	size_t n = row->spared.n;
+
+	for (unsigned i = 0; i < first_own; i++)
+		if (h->at[i]->is_known && strcmp(h->at[i]->m.since, since) != 0) {
+			since = h->at[i]->m.since;
+			n++;
+		}
+	if (n > SPARED_MANY)
+		row_warn(row,
+		         "%zu old chains in %s stay and fill the target, since they have the last backups of "
+		         "replaced disks, earlier guests or other jobs; remove those that you do not need",
+		         n, shown(h->path, NULL));
+}
+
 /* A run without a manifest may belong to the chain before it, so nothing from that chain on can go. */
 bool expire_plan(const struct night *n, struct history *h, struct guest_result *row)
 {
-	const char *since = h->at[h->n - 1]->m.since;
-	const unsigned first = n->settings->keep ? first_kept(n, h) : 0;
-	unsigned from = 0;
+	const char *since = history_last_known(h)->m.since;
+	unsigned first, from = 0, first_own;
 	bool any = false;
 
-	while (from < first && strcmp(h->at[from]->name, since) < 0)
+	if (!n->settings->keep)
+		return false;
+	first = first_kept(n, h);
+	while (strcmp(h->at[from]->name, since) < 0)
 		from++;
+	first_own = from;
 	for (unsigned i = from; i <= first; i++) {
 		const struct run *r = h->at[i];
 
@@ -136,10 +167,7 @@ bool expire_plan(const struct night *n, struct history *h, struct guest_result *
 		if (i < first && !has_only_its_own(h, r, row))
 			break;
 	}
-	if (row->spared.n > SPARED_MANY)
-		row_warn(row,
-		         "%zu old chains in %s stay and fill the target; remove those that you do not need",
-		         row->spared.n, shown(h->path, NULL));
+	warn_of_pile(h, first_own, row);
 	return any;
 }
 
@@ -209,26 +237,47 @@ static int remove_run(const struct history *h, const struct run *r)
 
 	if (rc == 0)
 		rc = dir_remove(h->fd, part);
+	if (rc == 0 && r->has_damage_record)
+		(void)damage_record(h, r, false);
 	mem_free(part);
 	return rc;
 }
 
-/* The index forgets them first, and the newest goes first: what a kill leaves can be restored. */
+static void spare_restored_chains(struct history *h, int locks, struct guest_result *row)
+{
+	for (unsigned i = 0; i < h->n; i++) {
+		struct run *r = h->at[i];
+
+		if (!r->expires)
+			continue;
+		if (!texts_have(&row->restoring, r->m.chain) &&
+		    !chain_lock_for_deletion(locks, h->guest, r->m.chain))
+			paths_append(&row->restoring, r->m.chain);
+		r->expires = !texts_have(&row->restoring, r->m.chain);
+	}
+}
+
+/* The index forgets them first, and the newest goes first: what a kill leaves can be restored. Only a target
+ * that is too full for a new index gets that afterwards. */
 bool expire_delete(const struct night *n, struct history *h, struct guest_result *row)
 {
+	const int locks = chain_locks_open(n->target);
 	unsigned left = h->n;
-	int rc = 0;
+	int saved, rc = 0;
 
+	spare_restored_chains(h, locks, row);
 	for (unsigned i = 0; i < h->n; i++)
 		h->at[i]->is_absent |= h->at[i]->expires;
 	history_note(h, false);
-	if (!target_save(n->target))
-		return false;
-	for (; left > 0; left--)
+	saved = target_write_index(n->target);
+	for (; left > 0 && (saved == 0 || saved == -ENOSPC || saved == -EDQUOT); left--)
 		if (h->at[left - 1]->expires && (rc = remove_run(h, h->at[left - 1])) < 0)
 			break;
+	shut(locks);
 	for (unsigned i = left; i < h->n; i++)
 		if (h->at[i]->expires)
 			paths_append(&row->deleted, h->at[i]->name);
-	return rc == 0 || fail("cannot delete %s: %s", shown(h->path, h->at[left - 1]->name), err_text(rc));
+	if (rc < 0)
+		return fail("cannot delete %s: %s", shown(h->path, h->at[left - 1]->name), err_text(rc));
+	return saved == 0 || target_save(n->target);
 }

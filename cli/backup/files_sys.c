@@ -178,6 +178,21 @@ int plain_write(int dir, const char *name, struct span text)
 	return rc < 0 ? rc : dir_sync(dir);
 }
 
+int plain_touch(int dir, const char *name, const char *like)
+{
+	int fd = openat(dir, name, O_RDWR | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+	struct stat st;
+
+	if (fd >= 0 && geteuid() == 0 && fstatat(dir, like, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		(void)!fchown(fd, st.st_uid, st.st_gid);
+	if (fd < 0 && errno == EEXIST) {
+		if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISREG(st.st_mode))
+			return -EMEDIUMTYPE;
+		fd = openat(dir, name, O_RDWR | OPEN_FILE);
+	}
+	return fd < 0 ? -errno : fd;
+}
+
 /* From the disk, and not from what the kernel remembers of it. */
 int plain_measure(int dir, const char *name, struct stored *out)
 {

@@ -7,30 +7,8 @@
 #include <time.h>
 
 #define LABEL_XATTR "user.distcloud.backup-label"
-#define CHAIN_RUNS_MAX 250 /* a reader has a file of each open */
-#define EARLY_MS_MAX 3600000u /* a timer does not fire at the same second every night */
-
-/* --- rows --- */
-
-struct guest_result *guest_row(const char *name, const char *source, enum guest_state state)
-{
-	const struct guest_result row = {
-		.guest = path_as_utf8(name), .source = path_as_utf8(source), .state = state};
-
-	return arena_dup(ctl_arena(), &row, sizeof(row));
-}
-
-void row_warn(struct guest_result *row, const char *fmt, ...)
-{
-	char text[4 * PATH_MAX];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	ctl_warn("warning: %s", text);
-	paths_append(&row->warnings, text);
-}
+#define CHAIN_RUNS_MAX 150u
+#define CLOCK_SLACK_MS 3600000u
 
 /* --- a snapshot's files --- */
 
@@ -70,6 +48,7 @@ struct backup {
 	struct run *run;        /* this one, the last of the history */
 	struct shot old, new;   /* both in the order of this run's files */
 	struct guest_result *row;
+	int write_error; /* of the last attempt to write the run; 0 if the target was not the cause */
 };
 
 /* Behind all others, whatever the clock says. */
@@ -161,14 +140,24 @@ static void open_bases(struct backup *b)
 	shut(dir);
 }
 
-/* A directory whose files are all new may have a new guest, and then these are the old one's last backups. */
+static bool has_disk(const struct manifest *m)
+{
+	FOR_EACH_IN(s, &m->files)
+		if (s->size >= DISK_BYTES_MIN)
+			return true;
+	return false;
+}
+
+/* A directory whose disks are all new may have a new guest, and then these are the old one's last backups.
+ * A configuration may have been written in place, so it decides only where there are no disks to compare. */
 static bool is_same_guest(const struct backup *b)
 {
+	const bool by_disks = has_disk(&b->last->m) && has_disk(&b->run->m);
 	bool is = false;
 
-	for (unsigned i = 0; i < b->run->m.files.n; i++)
-		for (unsigned k = 0; k < b->last->m.files.n; k++)
-			is |= b->run->m.files.at[i]->origin == b->last->m.files.at[k]->origin;
+	FOR_EACH_IN(before, &b->last->m.files)
+		FOR_EACH_IN(now, &b->run->m.files)
+			is |= now->origin == before->origin && (!by_disks || before->size >= DISK_BYTES_MIN);
 	return is && (!b->last->m.label[0] || strcmp(b->last->m.label, b->run->m.label) == 0);
 }
 
@@ -188,7 +177,7 @@ static bool mark_chain(struct backup *b, const char *mark)
 }
 
 /* Why file `i` cannot build on `before`, or CHAIN_CONTINUES. */
-static enum new_chain why_not_on(struct backup *b, unsigned i, const struct saved *before)
+static enum new_chain why_not_on(struct backup *b, unsigned i, const struct saved *before, bool thorough)
 {
 	const uint64_t incarnation = incarnation_first_epoch(2);
 	const struct facts *old = &b->old.facts[i];
@@ -202,7 +191,9 @@ static enum new_chain why_not_on(struct backup *b, unsigned i, const struct save
 	if (b->old.fd[i] < 0 || old->ino != before->ino || old->taken_ms != before->taken_ms ||
 	    old->size != before->size || old->point.origin != before->origin)
 		return CHAIN_NO_SNAPSHOT;
-	fault = layers_open(&b->history, b->last, before, false, &l);
+	fault = layers_open(&b->history, b->last, before, thorough, &l);
+	if (fault && thorough && layers_culprit(l))
+		(void)damage_record(&b->history, layers_culprit(l), true);
 	layers_close(l);
 	if (!fault)
 		return CHAIN_CONTINUES;
@@ -212,22 +203,40 @@ static enum new_chain why_not_on(struct backup *b, unsigned i, const struct save
 	return CHAIN_DAMAGED;
 }
 
-static bool is_due(const struct backup *b)
+/* QEMU joins the names of all backing files into one path, which each run makes longer by "../RUN/". */
+static bool is_too_long(const struct backup *b)
 {
-	const uint64_t every = 1000 * b->night->settings->full_every_s, began = b->last->m.chain_ms;
-	const uint64_t now = b->night->time_ms + MIN(every / 10, (uint64_t)EARLY_MS_MAX);
-	unsigned runs = 0;
+	size_t runs = 0, path = strlen(b->history.path) + 1 + RUN_NAME_BYTES + NAME_MAX;
 
 	for (const struct run *r = b->last; r; r = r->parent)
 		runs++;
-	return now < began || now - began >= every || runs >= CHAIN_RUNS_MAX;
+	path += runs * (RUN_NAME_BYTES + strlen("../"));
+	return runs >= CHAIN_RUNS_MAX || path >= PATH_MAX;
 }
 
-/* A file that is new, or has replaced another, is whole within it. */
-static enum new_chain why_new_chain(struct backup *b)
+/* A file that is new, or has replaced another, is whole within the chain. */
+static enum new_chain why_not_changes(struct backup *b, bool thorough)
 {
 	struct manifest *m = &b->run->m;
 	bool any = false;
+
+	for (unsigned i = 0; i < m->files.n; i++) {
+		const struct saved *before = manifest_file(&b->last->m, m->files.at[i]->name);
+		enum new_chain why;
+
+		if (!before || before->origin != m->files.at[i]->origin)
+			continue;
+		why = why_not_on(b, i, before, thorough);
+		if (why)
+			return why;
+		any = m->files.at[i]->changes = true;
+	}
+	return any ? CHAIN_CONTINUES : CHAIN_REPLACED;
+}
+
+static enum new_chain why_new_chain(struct backup *b)
+{
+	struct manifest *m = &b->run->m;
 
 	if (!b->last)
 		return CHAIN_FIRST;
@@ -239,20 +248,10 @@ static enum new_chain why_new_chain(struct backup *b)
 		return CHAIN_DAMAGED;
 	if (strcmp(b->last->m.mark, m->mark) != 0)
 		return CHAIN_OTHER_JOB;
-	if (is_due(b))
+	if (interval_is_over(b->last->m.chain_ms, b->night->settings->full_every_s, m->time_ms) ||
+	    is_too_long(b))
 		return CHAIN_INTERVAL;
-	for (unsigned i = 0; i < m->files.n; i++) {
-		const struct saved *before = manifest_file(&b->last->m, m->files.at[i]->name);
-		enum new_chain why;
-
-		if (!before || before->origin != m->files.at[i]->origin)
-			continue;
-		why = why_not_on(b, i, before);
-		if (why)
-			return why;
-		any = m->files.at[i]->changes = true;
-	}
-	return any ? CHAIN_CONTINUES : CHAIN_REPLACED;
+	return why_not_changes(b, false);
 }
 
 static void join_chain(struct backup *b, enum new_chain why_new)
@@ -279,12 +278,13 @@ static bool write_export(struct backup *b, int dir, unsigned i)
 	char *what = mem_printf("%s", shown(b->history.guest, s->name));
 	struct export_order order = {
 		what, from, to, backing, dir, b->new.fd[i], b->old.fd[i], &b->new.facts[i], &b->old.facts[i],
-		0};
+		0,    0};
 	bool good = export_write(&order);
 	const int rc = good ? plain_measure(dir, name, &s->export) : 0;
 
 	good = good && (rc == 0 || fail("cannot read %s back: %s", shown(to, NULL), err_text(rc)));
 	s->data_bytes = order.data_bytes;
+	b->write_error = order.write_error;
 	mem_free(what);
 	mem_free(to);
 	mem_free(from);
@@ -304,10 +304,10 @@ static bool write_files(struct backup *b, int dir)
 		return false;
 	lacks_of_directory(b->guest, &m->lacks);
 	for (unsigned i = 0; i < m->files.n; i++)
-		if (!write_export(b, dir, i) || !lacks_of_disk(&b->history, b->run, m->files.at[i]))
+		if (!write_export(b, dir, i) || !lacks_of_disk(b->guest, &b->history, b->run, m->files.at[i]))
 			return false;
 	text = manifest_print(m);
-	rc = plain_write(dir, MANIFEST_FILE, span_of(text));
+	rc = b->write_error = plain_write(dir, MANIFEST_FILE, span_of(text));
 	mem_free(text);
 	return rc == 0 ||
 	       fail("cannot write the manifest in %s: %s", shown(b->history.path, NULL), err_text(rc));
@@ -324,6 +324,7 @@ static bool write_run(struct backup *b, enum new_chain why_new)
 	if (h->fd < 0)
 		h->fd = dir_make(h->target->fd, h->guest);
 	dir = h->fd < 0 ? h->fd : dir_make(h->fd, b->run->dir);
+	b->write_error = MIN(dir, 0);
 	if (dir < 0)
 		return fail("cannot make %s: %s", shown(h->path, b->run->dir), err_text(dir));
 	if (fstat(dir, &st) < 0 || st.st_mode & 077)
@@ -337,13 +338,38 @@ static bool write_run(struct backup *b, enum new_chain why_new)
 	return good;
 }
 
+static bool is_full(const struct backup *b)
+{
+	return b->write_error == -ENOSPC || b->write_error == -EDQUOT;
+}
+
+/* The old chain then has to last longer than was meant, so all its checksums are checked first. */
+static bool write_whole_or_changes(struct backup *b)
+{
+	const enum new_chain why_new = why_new_chain(b);
+	int rc;
+
+	if (write_run(b, why_new))
+		return true;
+	if (why_new != CHAIN_INTERVAL || !is_full(b) || is_too_long(b) || why_not_changes(b, true))
+		return false;
+	rc = dir_remove(b->history.fd, b->run->dir);
+	if ((rc < 0 && rc != -ENOENT) || !write_run(b, CHAIN_CONTINUES))
+		return false;
+	row_warn(b->row,
+	         "the new chain that is due does not fit into %s, so the old one goes on; add space there, or "
+	         "free some with distcloud backup prune",
+	         shown(b->history.path, NULL));
+	return true;
+}
+
 /* A chain that fails the comparison is no ground to delete another, and is not built on. Nor is one that cannot
  * be read. But that error may pass, so only its checksums decide whether it can be restored. */
 static bool write_and_prove(struct backup *b)
 {
 	int rc;
 
-	if (!write_run(b, why_new_chain(b)))
+	if (!write_whole_or_changes(b))
 		return false;
 	rc = expire_plan(b->night, &b->history, b->row) ? expire_compare(&b->history, b->new.fd, b->row) : 0;
 	if (rc <= 0)
@@ -385,10 +411,21 @@ static void tell_faults(struct backup *b)
 	for (unsigned i = 0; i < h->n; i++)
 		if (h->at[i]->fault && !(h->at[i]->parent && h->at[i]->parent->fault))
 			row_warn(b->row, "%s%s", h->at[i]->fault,
-			         h->at[i]->is_absent ? ""
-			         : h->at[i]->is_distrusted
-			                 ? "; delete its runs, or let them expire"
+			         h->at[i]->is_absent       ? ""
+			         : h->at[i]->is_distrusted ? "; delete its runs, or let them expire"
+			         : h->at[i]->has_damage_record
+			                 ? "; put it back and verify it, or delete it and the runs that "
+			                   "build on it"
 			                 : "; put it back, or delete that run and those that build on it");
+}
+
+static void tell_clock(struct backup *b)
+{
+	if (b->last && b->last->m.time_ms > b->night->time_ms + CLOCK_SLACK_MS)
+		row_warn(b->row,
+		         "the last run in %s is dated %s, which is in the future; check this machine's clock. "
+		         "Names of runs only ascend, so choose a night by restore --date",
+		         shown(b->history.path, NULL), date_text(DATE_ZONE, b->last->m.time_ms));
 }
 
 /* The directory gets one at its first backup. It stays "" for a caller who may not set that. */
@@ -417,13 +454,12 @@ static bool begin(struct backup *b, const char *source)
 			"%s has the backups of %s, which is another directory; choose another target for %s",
 			shown(h->path, NULL), shown(b->last->m.source, NULL), shown(b->guest->dir, NULL));
 	tell_faults(b);
+	tell_clock(b);
 	name_run(b, name);
 	if (!is_run_name(name) || (h->n > 0 && strcmp(name, h->at[h->n - 1]->name) <= 0))
 		return fail("no name for a run in %s: the clock is wrong, or the last name there is no time",
 		            shown(h->path, NULL));
-	for (unsigned i = h->n; i-- > 0;)
-		if (h->at[i]->is_absent)
-			history_drop(h, i);
+	history_drop_absent(h);
 	b->run = history_append(h, name);
 	b->run->is_known = true;
 	snprintf(b->run->dir, sizeof(b->run->dir), "%s" PART_ENDING, name);
@@ -494,6 +530,11 @@ struct guest_result *guest_back_up(const struct night *n, const struct place *gu
 	if (good) {
 		finish(&b);
 	} else {
+		if (is_full(&b))
+			fail("%s does not fit into the target: %s; add space there, or free some with "
+			     "distcloud "
+			     "backup prune",
+			     shown(name, NULL), err_text(b.write_error));
 		FIELD_SET(b.row, why, path_as_utf8(last_failure()));
 		give_up(&b);
 	}

@@ -140,6 +140,9 @@ static void load_run(struct history *h, struct run *r)
 		r->fault = run_distrust(h, r);
 	if (!r->fault)
 		r->fault = files_fault(h, r, dir);
+	r->has_damage_record = damage_is_recorded(h, r);
+	if (!r->fault && r->has_damage_record)
+		r->fault = run_fault(h, r, NULL, "has failed its last check by backup verify or a restore");
 	if (!r->fault)
 		r->fault = parent_fault(h, r);
 	shut(dir);
@@ -168,6 +171,13 @@ void history_drop(struct history *h, unsigned i)
 	arena_free(&r->arena);
 	mem_free(r->fault);
 	mem_free(r);
+}
+
+void history_drop_absent(struct history *h)
+{
+	for (unsigned i = h->n; i-- > 0;)
+		if (h->at[i]->is_absent)
+			history_drop(h, i);
 }
 
 static void add_once(struct history *h, const char *name)
@@ -241,5 +251,6 @@ void history_note(const struct history *h, bool is_gone)
 		if (!h->at[i]->is_absent)
 			LIST_NEW(a, &runs, .name = arena_text(a, h->at[i]->name));
 	if (runs.n > 0)
-		LIST_NEW(a, index, .path = arena_text(a, h->guest), .gone = is_gone, .runs = runs);
+		LIST_NEW(a, index, .path = arena_text(a, h->guest), .gone = is_gone, .runs = runs,
+		         .searched = old ? old->searched : NULL, .stray = old ? old->stray : NULL);
 }

@@ -2,6 +2,7 @@
  * result, in an attribute of the mount's root (catalog/backup_jobs.h). */
 #include "cli/backup/private.h"
 
+#include "cli/snapshots/apart.h"
 #include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/text.h"
@@ -11,6 +12,8 @@
 #define JOBS_FILE "backups.json"
 #define JOBS_REMEDY "correct it, or delete it and repeat distcloud backup schedule for each job"
 #define RECORD_NAME_BYTES (sizeof(BACKUP_JOB_XATTR) + 16)
+#define GUEST_TEXT_BYTES 100 /* with the other texts it fits into BACKUP_JOB_BYTES */
+#define NOTE_SECONDS 10u
 
 /* --- the file --- */
 
@@ -39,7 +42,7 @@ bool jobs_load(const struct ctl *c, struct backup_job_list *out)
 	FOR_EACH_IN(job, &file.jobs)
 		good = good && *job->path == '/' && *job->target == '/' && is_mark(job->mark) &&
 		       job->keep > 0 && job->keep <= INT64_MAX && job->min_age_s <= UINT32_MAX &&
-		       job->full_every_s <= UINT32_MAX;
+		       job->full_every_s <= UINT32_MAX && job->verify_every_s <= UINT32_MAX;
 	*out = file.jobs;
 	if (good)
 		return true;
@@ -78,6 +81,19 @@ struct backup_job *jobs_find(const struct backup_job_list *jobs, const char *dir
 	return found;
 }
 
+/* A guest without any manifest may be any job's. */
+bool job_has_guest(const struct backup_job *job, const struct history *h)
+{
+	const struct run *last = history_last_known(h);
+	char *source = job->each
+	                       ? mem_printf("%s/%s", strcmp(job->source, "/") == 0 ? "" : job->source, h->guest)
+	                       : mem_printf("%s", job->source);
+	const bool has = !last || is_text_of(last->m.source, source);
+
+	mem_free(source);
+	return has;
+}
+
 /* --- the record --- */
 
 /* Opens the root of the mount that has `dir`, which need not exist. */
@@ -94,27 +110,118 @@ static int record_place(const char *dir, const char *machine, char name[RECORD_N
 	return fd;
 }
 
-bool record_put(const struct backup_job *job, enum backup_job_state state, unsigned guests, const char *why)
+/* Closes `fd`, which may be an error. */
+static bool record_write(const struct backup_job *job, int fd, const char *name,
+                         const struct backup_job_record *record)
 {
-	char name[RECORD_NAME_BYTES], path[BACKUP_JOB_TEXT_BYTES], short_why[BACKUP_JOB_TEXT_BYTES];
-	const int fd = record_place(job->path, job->machine, name);
-	const struct backup_job_record record = {.path = text_escape(path, sizeof(path), job->source),
-	                                         .machine = job->machine,
-	                                         .mark = job->mark,
-	                                         .each = job->each,
-	                                         .has.each = true,
-	                                         .state = state,
-	                                         .time_ms = (int64_t)(clock_wall() / NSEC_MSEC),
-	                                         .guests = guests,
-	                                         .why = text_escape(short_why, sizeof(short_why), why)};
-	const char *text = TO_JSON_TEXT(backup_job_record, ctl_arena(), &record, JSON_COMPACT);
-	const int rc = fd < 0                                                            ? fd
-	               : fsetxattr(fd, name, text, strlen(text), 0) < 0 || fsync(fd) < 0 ? -errno
-	                                                                                 : 0;
+	const char *text = TO_JSON_TEXT(backup_job_record, ctl_arena(), record, JSON_COMPACT);
+	int rc = MIN(fd, 0);
 
+	if (rc == 0 && (fsetxattr(fd, name, text, strlen(text), 0) < 0 || fsync(fd) < 0))
+		rc = -errno;
 	shut(fd);
 	return rc == 0 || fail("cannot tell the cluster of the job for %s: %s", shown(job->path, NULL),
 	                       rc == -ENODEV ? "the datastore is not mounted" : err_text(rc));
+}
+
+bool record_put(const struct backup_job *job, const struct backup_job_record *result)
+{
+	char name[RECORD_NAME_BYTES], path[BACKUP_JOB_TEXT_BYTES], why[BACKUP_JOB_TEXT_BYTES];
+	struct backup_job_record record = *result;
+
+	record.path = text_escape(path, sizeof(path), job->source);
+	record.machine = job->machine;
+	record.mark = job->mark;
+	FIELD_SET(&record, each, job->each);
+	record.time_ms = (int64_t)(clock_wall() / NSEC_MSEC);
+	record.why = text_escape(why, sizeof(why), result->why);
+	return record_write(job, record_place(job->path, job->machine, name), name, &record);
+}
+
+/* --- damage in the record --- */
+
+struct damage_count {
+	const struct backup_job *job;
+	struct backup_job_record *result;
+};
+
+static void count_damage(void *ctx, const struct history *h)
+{
+	const struct damage_count *count = ctx;
+	char guest[GUEST_TEXT_BYTES];
+
+	if (!job_has_guest(count->job, h))
+		return;
+	for (unsigned i = 0; i < h->n; i++)
+		if (h->at[i]->fault && count->result->damaged++ == 0)
+			count->result->damaged_guest =
+				arena_text(ctl_arena(), text_escape(guest, sizeof(guest), h->guest));
+}
+
+void record_count_damage(const struct backup_job *job, const struct target *t, struct backup_job_record *result)
+{
+	FIELD_CLEAR(result, damaged);
+	FIELD_CLEAR(result, damaged_guest);
+	(void)target_each(t, NULL, count_damage, &(struct damage_count){job, result});
+}
+
+static bool record_read(int fd, const char *name, struct backup_job_record *out)
+{
+	char value[BACKUP_JOB_BYTES];
+	const ssize_t len = fd < 0 ? -1 : fgetxattr(fd, name, value, sizeof(value));
+
+	return len >= 0 && FROM_JSON_TEXT(backup_job_record, ctl_arena(), value, (size_t)len, out);
+}
+
+/* Damage has not ended because its target is unplugged. */
+void record_keep_damage(const struct backup_job *job, struct backup_job_record *result)
+{
+	char name[RECORD_NAME_BYTES];
+	const int fd = record_place(job->path, job->machine, name);
+	struct backup_job_record last;
+
+	if (record_read(fd, name, &last)) {
+		result->damaged = last.damaged;
+		result->damaged_guest = last.damaged_guest;
+	}
+	shut(fd);
+}
+
+struct damage_notice {
+	const struct backup_job *job;
+	const struct target *target;
+};
+
+/* The time and the state stay those of the job's last run. */
+static void note_damage(void *ctx, unsigned number UNUSED, void *result UNUSED)
+{
+	const struct damage_notice *notice = ctx;
+	char name[RECORD_NAME_BYTES];
+	const int fd = record_place(notice->job->path, notice->job->machine, name);
+	struct backup_job_record record;
+
+	if (!record_read(fd, name, &record)) {
+		ctl_warn("notice: the cluster learns of the target's state at the next run of the job for %s",
+		         shown(notice->job->path, NULL));
+		shut(fd);
+		return;
+	}
+	record_count_damage(notice->job, notice->target, &record);
+	(void)record_write(notice->job, fd, name, &record);
+}
+
+/* In a process of its own, since the commands that find damage have to work while the datastore hangs. */
+void records_note_damage(const struct ctl *c, const struct target *t)
+{
+	struct backup_job_list jobs;
+
+	if (!jobs_load(c, &jobs))
+		return;
+	FOR_EACH_IN(job, &jobs)
+		if (strcmp(job->target, t->path) == 0)
+			(void)apart_on_each(&(const struct apart){1, NOTE_SECONDS, note_damage,
+			                                          &(struct damage_notice){job, t},
+			                                          schema_jobs_file(), true});
 }
 
 static int remove_from(int fd, const char *name, struct backup_job_record *was)

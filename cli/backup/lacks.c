@@ -41,18 +41,32 @@ void lacks_of_directory(const struct place *guest, struct text_list *lacks)
 	names_free(&names);
 }
 
-static void lack_named(struct manifest *m, const struct saved *s, const char *kind,
+/* By the text alone. libvirt writes absolute names, and Proxmox VE names such as ../VMID/FILE. */
+const char *name_within(const char *dir, const char *name)
+{
+	const char *own = strrchr(dir, '/') + 1;
+	const char *const prefixes[] = {"", "./", arena_printf(ctl_arena(), "%s/", dir),
+	                                arena_printf(ctl_arena(), "../%s/", own)};
+
+	for (unsigned i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0 &&
+		    !strchr(name + strlen(prefixes[i]), '/'))
+			return name + strlen(prefixes[i]);
+	return NULL;
+}
+
+static void lack_named(const struct place *guest, struct manifest *m, const struct saved *s, const char *kind,
                        const struct header_name *name)
 {
-	const char *beside = name->text + (strncmp(name->text, "./", 2) == 0 ? 2 : 0);
+	const char *beside = name_within(guest->dir, name->text);
 
-	if (name->is_there && !manifest_file(m, beside))
+	if (name->is_there && !(beside && manifest_file(m, beside)))
 		lack(&m->lacks, "the %s file \"%s\" of %s, unless that is a raw disk", kind,
 		     shown(name->text, NULL), shown(s->name, NULL));
 }
 
 /* From the backup, so that nothing is read of a disk that has not changed. */
-bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s)
+bool lacks_of_disk(const struct place *guest, const struct history *h, struct run *r, const struct saved *s)
 {
 	const uint32_t len = (uint32_t)MIN(s->size, (uint64_t)HEADER_BYTES);
 	uint8_t *start = mem_new(HEADER_BYTES);
@@ -66,8 +80,8 @@ bool lacks_of_disk(const struct history *h, struct run *r, const struct saved *s
 
 	header_parse((struct span){start, len}, &inner);
 	inner.backing.is_there |= inner.damaged;
-	lack_named(&r->m, s, "backing", &inner.backing);
-	lack_named(&r->m, s, "data", &inner.data_file);
+	lack_named(guest, &r->m, s, "backing", &inner.backing);
+	lack_named(guest, &r->m, s, "data", &inner.data_file);
 	layers_close(l);
 	mem_free(fault);
 	mem_free(start);

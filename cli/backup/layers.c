@@ -11,6 +11,7 @@
 #define ENTRY_ZERO 1u
 
 struct export_file {
+	const struct run *run;
 	int fd;
 	unsigned bits;
 	uint64_t end;        /* of the disk, in whole sectors */
@@ -24,6 +25,7 @@ struct layers {
 	uint64_t size;
 	struct export_file *at; /* the newest first */
 	unsigned n;
+	const struct run *culprit;
 };
 
 /* --- opening --- */
@@ -69,7 +71,7 @@ static char *layer_open(const struct history *h, const struct run *r, const stru
 	if (!why && s->changes && r->parent && r->parent->is_known && !saved_before(r, s))
 		why = "builds on a file that its parent run lacks";
 	*out = (struct export_file){
-		.fd = fd, .bits = header.bits, .end = header.size, .file_bytes = s->export.bytes};
+		.run = r, .fd = fd, .bits = header.bits, .end = header.size, .file_bytes = s->export.bytes};
 	out->is_unread = fault ? is_unread : rc < 0;
 	if (!fault && rc < 0)
 		fault = run_unread(h, r, name, rc);
@@ -78,15 +80,6 @@ static char *layer_open(const struct history *h, const struct run *r, const stru
 	shut(dir);
 	mem_free(backing);
 	mem_free(name);
-	return fault;
-}
-
-char *layer_check(const struct history *h, const struct run *r, const struct saved *s)
-{
-	struct export_file one;
-	char *fault = layer_open(h, r, s, true, &one);
-
-	shut(one.fd);
 	return fault;
 }
 
@@ -101,6 +94,7 @@ char *layers_open(const struct history *h, const struct run *r, const struct sav
 
 		l->at = mem_resize(l->at, l->n + 1, sizeof(*l->at));
 		fault = layer_open(h, r, s, thorough, &l->at[l->n++]);
+		l->culprit = fault ? r : NULL;
 		if (fault || !s->changes)
 			return fault;
 		if (r->parent && !r->parent->is_known)
@@ -113,6 +107,11 @@ char *layers_open(const struct history *h, const struct run *r, const struct sav
 bool layers_are_unread(const struct layers *l)
 {
 	return l->at[l->n - 1].is_unread;
+}
+
+const struct run *layers_culprit(const struct layers *l)
+{
+	return l->culprit;
 }
 
 void layers_close(struct layers *l)
@@ -174,6 +173,28 @@ static int entry_at(struct export_file *y, uint64_t off, uint64_t *entry, uint64
 	return *entry <= ENTRY_ZERO || is_cluster(y, *entry, cluster) ? 0 : -EBADMSG;
 }
 
+/* A restore follows the tables, so they are checked too, although the checksum covers them. */
+char *layer_check(const struct history *h, const struct run *r, const struct saved *s)
+{
+	struct export_file one;
+	char *fault = layer_open(h, r, s, true, &one), *name = export_name(s);
+	uint64_t entry;
+	int rc = 0;
+
+	for (uint64_t off = 0, end; !fault && rc == 0 && off < s->size; off = end) {
+		end = s->size;
+		rc = entry_at(&one, off, &entry, &end);
+	}
+	if (rc < 0)
+		fault = rc == -EBADMSG ? run_fault(h, r, name, "has damaged tables")
+		                       : run_unread(h, r, name, rc);
+	shut(one.fd);
+	mem_free(one.l1);
+	mem_free(one.l2);
+	mem_free(name);
+	return fault;
+}
+
 struct extent {
 	int fd; /* -1: zeros */
 	uint64_t at, len;
@@ -187,8 +208,10 @@ static int extent_at(struct layers *l, uint64_t off, uint64_t end, struct extent
 	for (struct export_file *y = l->at; y < l->at + l->n && entry == 0; y++) {
 		const int rc = entry_at(y, off, &entry, &end);
 
-		if (rc < 0)
+		if (rc < 0) {
+			l->culprit = y->run;
 			return rc;
+		}
 		if (entry > ENTRY_ZERO)
 			*out = (struct extent){y->fd, entry + off % ((uint64_t)1 << y->bits), 0};
 	}

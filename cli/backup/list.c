@@ -1,8 +1,6 @@
-/* backup list and backup verify. Neither needs a cluster. */
+/* backup list, which needs no cluster and reads no data. */
 #include "cli/backup/private.h"
 #include "cli/output/table.h"
-
-/* --- list --- */
 
 #define LISTED_FILE_FIELDS(X) X(PATH, name) X(NUMBER, size) X(NUMBER, data_bytes) X(FLAG, whole)
 SCHEMA(listed_file, LISTED_FILE_FIELDS);
@@ -130,106 +128,6 @@ static enum ctl_exit run_list(struct ctl *c, const char *given)
 	return code;
 }
 
-/* --- verify --- */
-
-#define DAMAGED_RUN_FIELDS(X) X(PATH, guest) X(TEXT, run)
-SCHEMA(damaged_run, DAMAGED_RUN_FIELDS);
-
-#define VERDICT_FIELDS(X) \
-	X(NUMBER, runs) \
-	X(NUMBER, bytes) \
-	X(TEXTS, faults, DOC("sentences")) \
-	X(LIST(damaged_run), damaged, DOC("the runs that cannot be restored whole"))
-SCHEMA(verdict, VERDICT_FIELDS);
-
-/* Takes over `fault`, which may be NULL. */
-static bool is_sound(struct verdict *v, char *fault)
-{
-	if (!fault)
-		return true;
-	fail("%s", fault);
-	paths_append(&v->faults, fault);
-	mem_free(fault);
-	return false;
-}
-
-/* Returns a bit for each file that cannot be restored; `before` are those of its parent. */
-static uint64_t verify_files(struct verdict *v, const struct history *h, const struct run *r, uint64_t before)
-{
-	const struct run *parent = r->parent && r->parent->is_known ? r->parent : NULL;
-	uint64_t lost = 0;
-
-	if (r->m.parent[0] && !r->parent)
-		is_sound(v, run_fault(h, r, NULL, "builds on a run that is missing"));
-	if (r->is_distrusted && !r->parent && !is_sound(v, run_distrust(h, r)))
-		lost = UINT64_MAX;
-	for (unsigned i = 0; i < r->m.files.n; i++) {
-		const struct saved *s = r->m.files.at[i];
-		bool has_base = false;
-
-		for (unsigned k = 0; parent && k < parent->m.files.n; k++)
-			has_base |= strcmp(parent->m.files.at[k]->name, s->name) == 0 && !(before >> k & 1);
-		v->bytes += s->export.bytes;
-		if (!is_sound(v, layer_check(h, r, s)) || (s->changes && !has_base))
-			lost |= (uint64_t)1 << i;
-	}
-	if (r->m.has.config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config, NULL)))
-		lost |= (uint64_t)1 << SNAPSHOT_FILES_MAX;
-	return lost;
-}
-
-static void verify_guest(void *ctx, const struct history *h)
-{
-	uint64_t *lost = mem_new_array(h->n + 1, sizeof(*lost));
-	struct verdict *v = ctx;
-
-	fprintf(stderr, "%s: reading %u run%s\n", shown(h->guest, NULL), h->n, h->n == 1 ? "" : "s");
-	for (unsigned i = 0; i < h->n; i++) {
-		const struct run *r = h->at[i];
-		uint64_t before = 0;
-
-		for (unsigned k = 0; k < i; k++)
-			before = h->at[k] == r->parent ? lost[k] : before;
-		v->runs++;
-		lost[i] =
-			r->is_known ? verify_files(v, h, r, before) : !is_sound(v, mem_printf("%s", r->fault));
-		if (lost[i])
-			LIST_NEW(ctl_arena(), &v->damaged, .guest = path_as_utf8(h->guest),
-			         .run = arena_text(ctl_arena(), r->name));
-	}
-	mem_free(lost);
-}
-
-static void print_verdict(const struct verdict *v, bool good)
-{
-	FOR_EACH_IN(one, &v->damaged)
-		printf("%s: %s cannot be restored whole\n", shown(one->guest, NULL), one->run);
-	if (good)
-		printf("%" PRIu64 " run%s with %s %s as written\n", v->runs, v->runs == 1 ? "" : "s",
-		       ctl_size_text(v->bytes), v->runs == 1 ? "is" : "are");
-	else if (v->damaged.n > 0)
-		puts("put the files back, or begin a new chain: distcloud backup run --full-every 0s");
-}
-
-static enum ctl_exit run_verify(struct ctl *c, const char *given)
-{
-	struct verdict v = {0};
-	struct target t;
-	bool good = target_attach(given, TARGET_READ, &t);
-
-	if (good && t.fault)
-		is_sound(&v, mem_printf("%s; the next run writes it anew", t.fault));
-	if (good && !target_each(&t, c->arguments[1], verify_guest, &v))
-		paths_append(&v.faults, last_failure());
-	if (good && c->json)
-		PRINT_JSON(verdict, &v);
-	else if (good)
-		print_verdict(&v, v.faults.n == 0);
-	good = good && v.faults.n == 0;
-	target_detach(&t);
-	return good ? CTL_OK : CTL_FAILED;
-}
-
 const struct command command_backup_list = {
 	.words = "backup list",
 	.operands = "DIRECTORY",
@@ -242,18 +140,4 @@ const struct command command_backup_list = {
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(listed_runs),
 	.run = run_list,
-};
-
-const struct command command_backup_verify = {
-	.words = "backup verify",
-	.operands = "DIRECTORY",
-	.summary = "find changed bytes and missing files there",
-	.help = "usage: distcloud backup verify DIRECTORY [GUEST]\n\n"
-		"Reads all backups in a target, or one guest's, and compares them with their checksums.\n"
-		"It needs no cluster. Exit code 2 if a byte has changed or a file is missing.\n",
-	.arguments_min = 1,
-	.arguments_max = 2,
-	.flags = COMMAND_LOCAL,
-	.results = RESULT(verdict),
-	.run = run_verify,
 };

@@ -1,6 +1,8 @@
 /* backup restore. The files are written in a directory that nobody else can enter, and get their names last. */
 #include "cli/backup/private.h"
 
+#include <sys/statvfs.h>
+
 #define STAGE ".restore" PART_ENDING
 
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
@@ -11,6 +13,11 @@ struct restore {
 	const struct run *run;
 	char *path, *config; /* of the place; the name of the saved configuration there, or NULL */
 	int dir, stage;
+	int file[SNAPSHOT_FILES_MAX]; /* in the stage, in the order of the manifest */
+	unsigned files;
+	int chain_locks;
+	bool has_found_damage;
+	struct foreign_file_list foreign;
 	bool is_new; /* the place was made for it */
 	bool unowned; /* a file has not got its owner */
 	bool good;
@@ -124,6 +131,68 @@ static int give(struct restore *r, int fd, const struct owner *o)
 	return fchmod(fd, mode) < 0 ? -errno : 0;
 }
 
+static int set_attributes(struct restore *r, int fd, const struct saved *s)
+{
+	const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = s->mtime_s}};
+	const int rc = futimens(fd, times) < 0 ? -errno : give(r, fd, &s->owner);
+
+	return rc == 0 && fsync(fd) < 0 ? -errno : rc;
+}
+
+/* Zeros are not written, and a file system may compress, so this is no reason to refuse. */
+static bool may_fit(const struct restore *r)
+{
+	struct statvfs fs;
+	uint64_t needed = 0;
+
+	FOR_EACH_IN(file, &r->run->m.files) {
+		const struct saved *s = file;
+		uint64_t bytes = s->data_bytes;
+
+		for (const struct run *run = r->run->parent; s && s->changes && run && run->is_known;
+		     run = run->parent)
+			bytes += (s = manifest_file(&run->m, file->name)) ? s->data_bytes : 0;
+		needed += MIN(bytes, file->size);
+	}
+	if (fstatvfs(r->dir, &fs) < 0 || fs.f_blocks == 0 || needed <= (uint64_t)fs.f_bavail * fs.f_frsize)
+		return true;
+	ctl_warn("warning: the files need up to %s, and %s has only %s free", ctl_size_text(needed),
+	         shown(r->path, NULL), ctl_size_text((uint64_t)fs.f_bavail * fs.f_frsize));
+	return restore_goes_on(r->ctl);
+}
+
+/* Replaces nothing. NFS, exFAT and some others rename only without flags. */
+static int rename_new(int from_dir, const char *from, int dir, const char *name)
+{
+	if (renameat2(from_dir, from, dir, name, RENAME_NOREPLACE) == 0)
+		return 0;
+	if (errno != EINVAL)
+		return -errno;
+	if (faccessat(dir, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		return -EEXIST;
+	return renameat(from_dir, from, dir, name) < 0 ? -errno : 0;
+}
+
+/* Each file is made before any is read, by all the calls that it needs later. So a place that refuses a name,
+ * a size, a mode or a rename does that at once. */
+static bool make_files(struct restore *r)
+{
+	FOR_EACH_IN(s, &r->run->m.files) {
+		const int fd = openat(r->stage, STAGE, O_RDWR | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+		int rc = fd < 0 ? -errno : rename_new(r->stage, STAGE, r->stage, s->name);
+
+		r->file[r->files++] = fd;
+		if (rc == 0)
+			rc = ftruncate(fd, (off_t)s->size) < 0 ? -errno : set_attributes(r, fd, s);
+		if (rc < 0)
+			return fail("nothing is restored, since %s cannot be made with %s: %s; choose a "
+			            "directory on "
+			            "another file system",
+			            shown(r->path, s->name), ctl_size_text(s->size), err_text(rc));
+	}
+	return true;
+}
+
 static bool is_zeros(const uint8_t *p, size_t len)
 {
 	return p[0] == 0 && memcmp(p, p + 1, len - 1) == 0;
@@ -143,19 +212,11 @@ static int write_piece(void *ctx, uint64_t off, struct span bytes, uint8_t *spar
 	return rc;
 }
 
-static int write_file(struct restore *r, const struct saved *s, struct layers *l)
+static int write_file(struct restore *r, const struct saved *s, int fd, struct layers *l)
 {
-	const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = s->mtime_s}};
-	int fd = openat(r->stage, s->name, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
-	int rc = fd < 0 || ftruncate(fd, (off_t)s->size) < 0 ? -errno : layers_walk(l, NULL, write_piece, &fd);
+	const int rc = layers_walk(l, NULL, write_piece, &fd);
 
-	if (rc == 0 && (fdatasync(fd) < 0 || futimens(fd, times) < 0))
-		rc = -errno;
-	rc = rc < 0 ? rc : give(r, fd, &s->owner);
-	if (rc == 0 && fsync(fd) < 0)
-		rc = -errno;
-	shut(fd);
-	return rc;
+	return rc < 0 ? rc : fdatasync(fd) < 0 ? -errno : set_attributes(r, fd, s);
 }
 
 static bool refuse(char *fault)
@@ -165,7 +226,7 @@ static bool refuse(char *fault)
 	return false;
 }
 
-static bool restore_file(struct restore *r, const struct saved *s)
+static bool restore_file(struct restore *r, const struct saved *s, int fd)
 {
 	struct layers *l;
 	char *fault;
@@ -174,7 +235,9 @@ static bool restore_file(struct restore *r, const struct saved *s)
 	fprintf(stderr, "%s: checking and restoring %s\n", shown(r->history->guest, s->name),
 	        ctl_size_text(s->size));
 	fault = layers_open(r->history, r->run, s, true, &l);
-	rc = fault ? 0 : write_file(r, s, l);
+	rc = fault ? 0 : write_file(r, s, fd, l);
+	if (layers_culprit(l))
+		r->has_found_damage |= damage_record(r->history, layers_culprit(l), true);
 	layers_close(l);
 	if (rc == -EBADMSG)
 		fault = run_fault(r->history, r->run, NULL,
@@ -184,14 +247,16 @@ static bool restore_file(struct restore *r, const struct saved *s)
 	return rc == 0 || fail("nothing is restored: %s: %s", shown(r->path, s->name), err_text(rc));
 }
 
-static bool restore_config(const struct restore *r)
+static bool restore_config(struct restore *r)
 {
 	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config, NULL);
 	struct span text = {0};
 	int dir, fd, rc;
 
-	if (fault)
+	if (fault) {
+		r->has_found_damage |= damage_record(r->history, r->run, true);
 		return refuse(fault);
+	}
 	dir = dir_open(r->history->fd, r->run->dir);
 	rc = dir < 0 ? dir : plain_read(dir, CONFIG_FILE, CONFIG_BYTES_MAX, &text);
 	fd = rc < 0 ? -1 : openat(r->stage, r->config, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
@@ -204,23 +269,26 @@ static bool restore_config(const struct restore *r)
 	return rc == 0 || fail("nothing is restored: %s: %s", shown(r->path, r->config), err_text(rc));
 }
 
-/* NFS and some others rename only without flags. */
 static bool give_name(const struct restore *r, const char *name)
 {
-	return renameat2(r->stage, name, r->dir, name, RENAME_NOREPLACE) == 0 ||
-	       (errno == EINVAL && linkat(r->stage, name, r->dir, name, 0) == 0) ||
-	       fail("the restore is incomplete: %s: %s", shown(r->path, name), err_text(-errno));
+	const int rc = rename_new(r->stage, name, r->dir, name);
+
+	return rc == 0 || fail("the restore is incomplete: %s: %s", shown(r->path, name), err_text(rc));
 }
 
 static bool restore_files(struct restore *r)
 {
 	const struct manifest *m = &r->run->m;
-	bool good = !r->config || restore_config(r);
+	bool good = may_fit(r) && make_files(r) && (!r->config || restore_config(r));
 	int rc;
 
 	work_if_interrupted("repeat the command, which deletes %s, or delete that", shown(r->path, STAGE));
 	for (unsigned i = 0; good && i < m->files.n; i++)
-		good = restore_file(r, m->files.at[i]);
+		good = restore_file(r, m->files.at[i], r->file[i]);
+	for (unsigned i = 0; good && i < m->files.n; i++)
+		overlay_check(m, m->files.at[i], r->file[i], r->path, &r->foreign);
+	while (r->files > 0)
+		shut(r->file[--r->files]);
 	for (unsigned i = 0; good && i < m->files.n; i++)
 		good = give_name(r, m->files.at[i]->name);
 	good = good && (!r->config || give_name(r, r->config));
@@ -241,7 +309,8 @@ static bool restore_files(struct restore *r)
 	X(PATH, path) \
 	X(TEXTS, files) \
 	X(PATH, proxmox, NULLABLE, DOC("the name of the saved configuration")) \
-	X(TEXTS, lacks)
+	X(TEXTS, lacks) \
+	X(LIST(foreign_file), foreign, OPTIONAL, DOC("the files outside the directory that its disks use"))
 SCHEMA(restored_guest, RESTORED_GUEST_FIELDS);
 
 static bool report(const struct restore *r)
@@ -252,7 +321,8 @@ static bool report(const struct restore *r)
 	                                .time_ms = m->time_ms,
 	                                .path = r->path,
 	                                .proxmox = r->config,
-	                                .lacks = m->lacks};
+	                                .lacks = m->lacks,
+	                                .foreign = r->foreign};
 
 	FOR_EACH_IN(s, &m->files)
 		paths_append(&result.files, s->name);
@@ -269,20 +339,27 @@ static bool report(const struct restore *r)
 	return true;
 }
 
+/* Retention deletes a chain under its lock, and the newest run first. So a run that is still there is whole. */
+static bool hold_chain(struct restore *r)
+{
+	const struct history *h = r->history;
+
+	r->chain_locks = chain_locks_open(h->target);
+	chain_lock_for_restore(r->chain_locks, h->guest, r->run->m.chain);
+	return faccessat(h->fd, r->run->dir, F_OK, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT ||
+	       fail("nothing is restored: %s has just expired; distcloud backup list names the runs that "
+	            "are left",
+	            shown(h->path, r->run->dir));
+}
+
 static void restore_guest(void *ctx, const struct history *h)
 {
 	struct restore *r = ctx;
-	const char *wanted = r->ctl->arguments[2] ? r->ctl->arguments[2] : "";
 
 	r->history = h;
-	for (unsigned i = 0; i < h->n; i++)
-		if (strncmp(h->at[i]->name, wanted, strlen(wanted)) == 0)
-			r->run = h->at[i];
-	if (!r->run) {
-		fail("%s has no run \"%s\"; distcloud backup list names them", shown(h->path, NULL),
-		     shown(wanted, NULL));
+	r->run = choose_run(r->ctl, h);
+	if (!r->run)
 		return;
-	}
 	if (!r->run->is_known) {
 		refuse(mem_printf("%s", r->run->fault));
 		return;
@@ -302,16 +379,19 @@ static void restore_guest(void *ctx, const struct history *h)
 		mem_free(r->config);
 		r->config = mem_printf("%.200s.%u.json", h->guest, n);
 	}
-	r->good = open_place(r) && restore_files(r) && report(r);
+	r->good = hold_chain(r) && open_place(r) && restore_files(r) && report(r);
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
 {
-	struct restore r = {.ctl = c, .dir = -1, .stage = -1};
+	struct restore r = {.ctl = c, .dir = -1, .stage = -1, .chain_locks = -1};
 	struct target t;
 
 	if (target_attach(given, TARGET_GLANCE, &t))
 		(void)target_each(&t, c->arguments[1], restore_guest, &r);
+	shut(r.chain_locks);
+	if (r.has_found_damage)
+		records_note_damage(c, &t);
 	shut(r.stage);
 	shut(r.dir);
 	mem_free(r.config);
@@ -324,16 +404,19 @@ const struct command command_backup_restore = {
 	.words = "backup restore",
 	.operands = "DIRECTORY GUEST",
 	.summary = "a guest's files of one night",
-	.help = "usage: distcloud backup restore --to DIRECTORY DIRECTORY GUEST [RUN]\n\n"
+	.help = "usage: distcloud backup restore [--date DATE] --to DIRECTORY DIRECTORY GUEST [RUN]\n\n"
 		"Writes the files of GUEST, as distcloud backup list names it, into the directory of --to,\n"
 		"which it may make. The other DIRECTORY is the target that has the backups.\n\n"
 		"The files are sparse, with their owners and modes, but no setuid or setgid bit. It checks\n"
-		"them first, overwrites nothing, and needs no cluster. It takes the last run whose name\n"
-		"begins with RUN, such as 2031-03-05, or the last of all.\n",
+		"them first, overwrites nothing, and needs no cluster. It takes the last run of all, or the\n"
+		"last whose name begins with RUN. Names are in UTC, so choose a night by --date.\n\n"
+		"  --date DATE   the last run of that date in the column TIME of backup list: 2031-03-05,\n"
+		"                \"2031-03-05 01:30\", today or yesterday\n",
 	.arguments_min = 2,
 	.arguments_max = 3,
-	.options = OPTIONS(&option_to),
+	.options = OPTIONS(&option_to, &restore_date),
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(restored_guest),
+	.check = choose_check,
 	.run = run,
 };

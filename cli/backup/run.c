@@ -1,6 +1,7 @@
 /* backup run: the guests of a job, one after the other, and its result. */
 #include "cli/backup/private.h"
 
+#include "cli/snapshots/apart.h"
 #include "common/base/clock.h"
 
 #define BACKUP_RESULT_FIELDS(X) \
@@ -15,49 +16,24 @@ struct job {
 	struct target target;
 	struct night night;
 	struct guest_result_list rows;
+	const char *warning; /* of the job as a whole, or NULL */
 };
 
-/* --- words --- */
-
-static const char *const chain_words[] = {
-	[CHAIN_CONTINUES] = "its changes",
-	[CHAIN_FIRST] = "its first backup",
-	[CHAIN_INTERVAL] = "a new chain, as is due",
-	[CHAIN_REPLACED] = "a new chain, since all its files have new names",
-	[CHAIN_OTHER_JOB] = "a new chain, since the last is another job's",
-	[CHAIN_DAMAGED] = "a new chain, since the last is damaged",
-	[CHAIN_NO_SNAPSHOT] = "a new chain, since the last run's snapshot is gone",
-	[CHAIN_CATALOG_RESTORED] = "a new chain, since the catalog was restored",
-	[CHAIN_LOSS_ACCEPTED] = "a new chain, since a loss was accepted",
+struct verified_target {
+	const char *target;
+	uint64_t every_s;
 };
+DEFINE_LIST(verified_target_list, struct verified_target);
 
-static void print_runs(const struct guest_result *row, const struct text_list *runs, const char *words)
-{
-	if (runs->n > 0)
-		printf("%s: %s: %zu run%s, from %s to %s\n", shown(row->guest, NULL), words, runs->n,
-		       runs->n == 1 ? "" : "s", runs->at[0], runs->at[runs->n - 1]);
-}
+struct all_jobs {
+	struct backup_result result;
+	struct verified_target_list to_verify; /* after the last job, since that takes hours */
+};
 
 static void add_row(struct job *j, struct guest_result *row)
 {
 	LIST_APPEND(ctl_arena(), &j->rows, row);
-	FOR_EACH_IN(lack, &row->lacks)
-		ctl_warn("notice: the backup of %s is incomplete: it lacks %s", shown(row->guest, NULL),
-		         shown(lack, NULL));
-	if (j->ctl->json)
-		return;
-	if (row->state == GUEST_SAVED)
-		printf("%s: %s has %s of data: %s\n", shown(row->guest, NULL), row->run,
-		       ctl_size_text(row->data_bytes), chain_words[row->new_chain]);
-	print_runs(row, &row->deleted, "deleted");
-	FOR_EACH_IN(spared, &row->spared)
-		printf("%s: the chain %s stays until you delete it: it %s\n", shown(row->guest, NULL),
-		       spared->chain, spared->why);
-	print_runs(row, &row->former,
-	           row->state == GUEST_GONE
-	                   ? "it is gone, and its backups stay until you delete them"
-	                   : "the backups of an earlier guest of this name stay until you delete them");
-	fflush(stdout);
+	row_print(j->ctl, row);
 }
 
 /* --- guests that are gone --- */
@@ -107,12 +83,13 @@ static bool note_gone(struct job *j)
 		mem_free(source);
 	}
 	mem_free(top);
+	strays_name(&j->night, &j->source, &j->rows);
 	return target_save(&j->target);
 }
 
 /* --- the guests --- */
 
-/* What killed runs have left. */
+/* What killed runs have left, and the records of damage in runs that somebody has deleted. */
 static void sweep(const struct target *t)
 {
 	const struct text_list guests = target_guests(t);
@@ -127,6 +104,8 @@ static void sweep(const struct target *t)
 
 			if (is_run_with(name, PART_ENDING) && dir_remove(dir, name) == 0)
 				(void)unlinkat(t->fd, one, AT_REMOVEDIR); /* unless it has others */
+			if (is_run_with(name, DAMAGE_ENDING))
+				damage_forget_if_gone(dir, name);
 		}
 		names_free(&names);
 		shut(dir);
@@ -181,15 +160,58 @@ static void back_up(struct job *j, const struct place *guest)
 	}
 }
 
-static void add_unopened(struct job *j, const struct place *guest, int rc)
+static void add_failure(struct job *j, const char *dir, const char *why)
 {
-	char *source = ctl_datastore_path(guest->dir);
-	struct guest_result *row = guest_row(strrchr(guest->dir, '/') + 1, source, GUEST_FAILED);
+	char *source = ctl_datastore_path(dir);
+	struct guest_result *row = guest_row(strrchr(dir, '/') + 1, source, GUEST_FAILED);
 
-	fail("%s: %s", shown(guest->dir, NULL), rc == -EXDEV ? "it is another mount" : err_text(rc));
+	fail("%s: %s", shown(dir, NULL), why);
 	FIELD_SET(row, why, path_as_utf8(last_failure()));
 	add_row(j, row);
 	mem_free(source);
+}
+
+struct guest_work {
+	struct job *job;
+	const char *name; /* in the job's directory; NULL: that is the guest */
+};
+
+static void work_on_guest(void *ctx, unsigned number UNUSED, void *result)
+{
+	const struct guest_work *work = ctx;
+	struct job *j = work->job;
+	struct place guest = {.fd = -1};
+	const int rc = work->name ? guest_open(&j->source, work->name, &guest) : 0;
+
+	j->rows = (struct guest_result_list){0};
+	target_reload(&j->target);
+	if (rc == 0)
+		back_up(j, work->name ? &guest : &j->source);
+	else if (rc != -ENOENT)
+		add_failure(j, guest.dir, rc == -EXDEV ? "it is another mount" : err_text(rc));
+	place_close(&guest);
+	((struct backup_result *)result)->guests = j->rows;
+}
+
+/* Each guest has a process, since a read of a disk whose replicas are away waits until they return. */
+static void back_up_apart(struct job *j, const char *name)
+{
+	const struct backup_result *result = apart_on_each(&(const struct apart){
+		1, STALL_SECONDS, work_on_guest, &(struct guest_work){j, name}, schema_backup_result(), true});
+	char *dir = mem_printf("%s%s%s", j->source.dir, name ? "/" : "", name ? name : "");
+
+	FOR_EACH_IN(row, &result->guests)
+		LIST_APPEND(ctl_arena(), &j->rows, row);
+	if (result->invalid) {
+		add_failure(
+			j, dir,
+			result->invalid == apart_killed
+				? "its backup is given up, since the datastore has not answered for a minute; "
+				  "see distcloud status"
+				: "the process of its backup has died; see the kernel's log");
+		sweep(&j->target);
+	}
+	mem_free(dir);
 }
 
 static bool back_up_each(struct job *j)
@@ -198,16 +220,8 @@ static bool back_up_each(struct job *j)
 	const bool good = guests_read(&j->source, &names);
 
 	skip_loose_entries(j);
-	for (unsigned i = 0; good && i < names.n; i++) {
-		struct place guest;
-		const int rc = guest_open(&j->source, names.entry[i]->d_name, &guest);
-
-		if (rc == 0)
-			back_up(j, &guest);
-		else if (rc != -ENOENT)
-			add_unopened(j, &guest, rc);
-		place_close(&guest);
-	}
+	for (unsigned i = 0; good && i < names.n; i++)
+		back_up_apart(j, names.entry[i]->d_name);
 	names_free(&names);
 	return good;
 }
@@ -240,7 +254,25 @@ static bool is_the_target(const struct job *j)
 	            shown(j->target.path, NULL));
 }
 
-static bool run_guests(struct job *j, bool *mended)
+static void warn_of_target(struct job *j)
+{
+	if (j->target.fault) {
+		j->warning = arena_text(ctl_arena(), j->target.fault);
+		ctl_warn("warning: %s, and is written anew; see distcloud backup verify", j->warning);
+	}
+	if (j->target.is_rclone) {
+		j->settings.keep = 0;
+		j->warning =
+			arena_printf(ctl_arena(),
+		                     "%s is an rclone mount, which uploads files only later, so a run deletes "
+		                     "nothing there; run distcloud backup prune after the upload, or back up "
+		                     "to a disk and let rclone copy that",
+		                     shown(j->target.path, NULL));
+		ctl_warn("warning: %s", j->warning);
+	}
+}
+
+static bool run_guests(struct job *j)
 {
 	bool has_any;
 
@@ -253,14 +285,13 @@ static bool run_guests(struct job *j, bool *mended)
 	if (!is_the_target(j) || !target_lock(&j->target) || (j->target.is_new && !target_save(&j->target)))
 		return false;
 	j->night.time_ms = (uint64_t)(clock_wall() / NSEC_MSEC);
-	*mended = j->target.fault;
-	if (*mended)
-		ctl_warn("warning: %s, and is written anew; see distcloud backup verify", j->target.fault);
+	warn_of_target(j);
 	sweep(&j->target);
 	if (!j->settings.each)
-		back_up(j, &j->source);
+		back_up_apart(j, NULL);
 	else if (!back_up_each(j))
 		return false;
+	target_reload(&j->target);
 	has_any = has_row(j, NULL);
 	if (!note_gone(j))
 		return false;
@@ -287,16 +318,29 @@ static char *without_target(const struct job *j, const char *why)
 	return text;
 }
 
+/* For a job that has failed before its first guest. */
+static uint64_t count_guests(const struct job *j)
+{
+	struct names names = {0};
+	const bool is_read = j->settings.each && j->source.fd >= 0 && guests_read(&j->source, &names);
+	const uint64_t n = is_read ? names.n : 1;
+
+	names_free(&names);
+	return n;
+}
+
 /* `why`: of the job as a whole, or NULL. */
 static enum ctl_exit conclude(const struct job *j, enum ctl_exit code, const char *why)
 {
 	const char *failed = NULL, *warned = NULL, *incomplete = NULL;
-	unsigned saved = 0;
+	const bool has_begun = j->night.time_ms > 0;
+	struct backup_job_record result = {.missed = has_begun || !j->scheduled ? 0 : count_guests(j)};
 	char *text;
 
 	FOR_EACH_IN(row, &j->rows) {
-		saved += row->state == GUEST_SAVED;
-		failed = failed ? failed : row->why;
+		result.guests += row->state == GUEST_SAVED;
+		if (row->state == GUEST_FAILED && result.missed++ == 0)
+			failed = row->why;
 		if (!warned && row->warnings.n > 0)
 			warned = row->warnings.at[0];
 		if (!incomplete && row->lacks.n > 0)
@@ -306,34 +350,40 @@ static enum ctl_exit conclude(const struct job *j, enum ctl_exit code, const cha
 	if (!j->scheduled)
 		return code;
 	text = without_target(j, failed ? failed : why ? why : warned ? warned : incomplete ? incomplete : "");
-	if (!record_put(j->scheduled,
-	                code != CTL_OK ? BACKUP_JOB_FAILED
-	                : incomplete   ? BACKUP_JOB_INCOMPLETE
-	                               : BACKUP_JOB_OK,
-	                saved, text))
+	result.state = code != CTL_OK ? BACKUP_JOB_FAILED : incomplete ? BACKUP_JOB_INCOMPLETE : BACKUP_JOB_OK;
+	result.why = result.missed < 2 ? text
+	                               : arena_printf(ctl_arena(), "%" PRIu64 " guests got no backup: %s",
+	                                              result.missed, text);
+	if (has_begun)
+		record_count_damage(j->scheduled, &j->target, &result);
+	else
+		record_keep_damage(j->scheduled, &result);
+	if (!record_put(j->scheduled, &result))
 		code = worse(code, CTL_DEGRADED);
 	mem_free(text);
 	return code;
 }
 
 static enum ctl_exit run_job(const struct ctl *c, const char *dir, const struct backup_job *scheduled,
-                             struct guest_result_list *all)
+                             struct all_jobs *all)
 {
 	struct job j = {c, scheduled, backup_settings(c, dir, scheduled), .source.fd = -1,
 	                .target = {.fd = -1, .lock = -1}};
-	bool mended = false;
 	enum ctl_exit code;
 
 	if (scheduled)
 		j.settings.to = scheduled->target;
 	if (!j.settings.keep && ctl_has(c, &backup_min_age))
 		ctl_warn("notice: --min-age has no effect, since nothing is deleted without --keep");
-	if (run_guests(&j, &mended))
-		code = conclude(&j, mended ? CTL_DEGRADED : CTL_OK, j.target.fault);
+	if (run_guests(&j))
+		code = conclude(&j, j.warning ? CTL_DEGRADED : CTL_OK, j.warning);
 	else
-		code = conclude(&j, CTL_FAILED, last_failure());
+		code = conclude(&j, CTL_FAILED, arena_text(ctl_arena(), last_failure()));
+	if (j.night.time_ms > 0 && j.settings.verify_every_s > 0)
+		LIST_NEW(ctl_arena(), &all->to_verify, arena_text(ctl_arena(), j.target.path),
+		         j.settings.verify_every_s);
 	FOR_EACH_IN(row, &j.rows)
-		LIST_APPEND(ctl_arena(), all, row);
+		LIST_APPEND(ctl_arena(), &all->result.guests, row);
 	target_detach(&j.target);
 	place_close(&j.source);
 	return code;
@@ -361,12 +411,12 @@ static const struct backup_job *job_meant(const struct ctl *c, const struct back
 }
 
 static enum ctl_exit run_one(const struct ctl *c, const struct backup_job_list *jobs, const char *dir,
-                             struct guest_result_list *rows)
+                             struct all_jobs *all)
 {
 	const struct backup_job *job = job_meant(c, jobs, dir);
 
 	if (job || ctl_has(c, &backup_to))
-		return run_job(c, job ? job->path : dir, job, rows);
+		return run_job(c, job ? job->path : dir, job, all);
 	return fail_with(CTL_USAGE, "--to is missing, and this machine has no job for %s that you can read",
 	                 shown(dir, NULL));
 }
@@ -374,7 +424,7 @@ static enum ctl_exit run_one(const struct ctl *c, const struct backup_job_list *
 static enum ctl_exit run(struct ctl *c, const char *dir)
 {
 	struct backup_job_list jobs;
-	struct backup_result result = {0};
+	struct all_jobs all = {0};
 	enum ctl_exit code = CTL_OK;
 
 	if (!jobs_load(c, &jobs))
@@ -383,12 +433,15 @@ static enum ctl_exit run(struct ctl *c, const char *dir)
 		return fail_with(CTL_FAILED, "this machine has no job that you can read; name a directory and "
 		                             "--to, or see distcloud backup schedule");
 	if (dir)
-		code = run_one(c, &jobs, dir, &result.guests);
+		code = run_one(c, &jobs, dir, &all);
 	else
 		FOR_EACH_IN(job, &jobs)
-			code = worse(code, run_job(c, job->path, job, &result.guests));
-	if (c->json && result.guests.n > 0)
-		PRINT_JSON(backup_result, &result);
+			code = worse(code, run_job(c, job->path, job, &all));
+	FOR_EACH_IN(due, &all.to_verify)
+		if (!verify_if_due(c, due->target, due->every_s))
+			code = worse(code, CTL_DEGRADED);
+	if (c->json && all.result.guests.n > 0)
+		PRINT_JSON(backup_result, &all.result);
 	return code;
 }
 
@@ -401,7 +454,7 @@ static const char *check(const struct ctl *c)
 
 static const char help[] =
 	"usage: distcloud backup run [--each] [--keep NUMBER] [--min-age TIME] [--full-every TIME]\n"
-	"                            --to DIRECTORY PATH\n"
+	"                            [--verify-every TIME] --to DIRECTORY PATH\n"
 	"       distcloud backup run [PATH]\n\n"
 	"Backs up the files of a guest's directory at one instant, while it runs: whole at first, then only\n"
 	"the changes. The target is a directory outside the datastore. Without --to it runs this machine's\n"
@@ -411,6 +464,7 @@ static const char help[] =
 	"  --keep NUMBER       delete the chains that have none of the last NUMBER runs; default: none\n"
 	"  --min-age TIME      ... and no run that is younger than this\n"
 	"  --full-every TIME   begin a new chain so often; default: 7d\n"
+	"  --verify-every TIME then verify the target so often, such as weekly; default: off\n"
 	"  --yes               begin anew in a target that has lost all its backups\n";
 
 const struct command command_backup_run = {

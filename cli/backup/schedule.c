@@ -96,6 +96,7 @@ static struct backup_job *job_new(const struct settings *s, const struct place *
 	                               .keep = s->keep,
 	                               .min_age_s = s->min_age_s,
 	                               .full_every_s = s->full_every_s,
+	                               .verify_every_s = s->verify_every_s,
 	                               .machine = machine,
 	                               .mark = mark};
 
@@ -114,7 +115,7 @@ static bool store(const struct ctl *c, struct backup_job_list *jobs, struct back
 	const bool goes_on =
 		old && strcmp(old->mark, job->mark) == 0 && old->has.each && old->each == job->each;
 
-	if (!goes_on && !record_put(job, BACKUP_JOB_SCHEDULED, 0, ""))
+	if (!goes_on && !record_put(job, &(struct backup_job_record){.state = BACKUP_JOB_SCHEDULED, .why = ""}))
 		return false;
 	if (old && !goes_on)
 		(void)release(old->path, old->mark, old->each);
@@ -141,6 +142,9 @@ static enum ctl_exit start(const struct ctl *c, const struct backup_job *job)
 		       timed ? ", by " TIMER : "", job->keep,
 		       time_format((nsec_t)job->min_age_s * NSEC_SEC, age),
 		       time_format((nsec_t)job->full_every_s * NSEC_SEC, full));
+	if (!c->json && job->verify_every_s > 0)
+		printf("it verifies the target every %s\n",
+		       time_format((nsec_t)job->verify_every_s * NSEC_SEC, age));
 	if (!timed)
 		ctl_warn("no timer runs it yet, since that needs systemd and the usual configuration file: "
 		         "let cron call distcloud backup run every night");
@@ -260,7 +264,7 @@ static enum ctl_exit run_unschedule(struct ctl *c, const char *given)
 
 static const char schedule_help[] =
 	"usage: distcloud backup schedule [--each] [--min-age TIME] [--full-every TIME] [--at HH:MM]\n"
-	"                                 --keep NUMBER --to DIRECTORY PATH\n\n"
+	"                                 [--verify-every TIME] --keep NUMBER --to DIRECTORY PATH\n\n"
 	"Lets a systemd timer on this machine call distcloud backup run every night, with these options. It\n"
 	"replaces this machine's job for PATH. Only this machine knows the target and the retention. The\n"
 	"cluster learns each result: a job that fails, or has none for 36 hours, is a warning in distcloud\n"

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#define EARLY_MS_MAX 3600000u /* a timer does not fire at the same second every night */
 #define KEEP_MAX 10000
 #define FULL_EVERY_S (7 * 24 * 3600)
 
@@ -12,6 +13,7 @@ const struct command_option backup_each = {.name = "each"};
 const struct command_option backup_keep = {.name = "keep", .has_value = true};
 const struct command_option backup_min_age = {.name = "min-age", .has_value = true};
 const struct command_option backup_full_every = {.name = "full-every", .has_value = true};
+const struct command_option backup_verify_every = {.name = "verify-every", .has_value = true};
 
 /* These two leave *out as it is if the option is not given. False: it is wrong. */
 static bool keep_given(const struct ctl *c, uint64_t *out)
@@ -27,13 +29,20 @@ static bool keep_given(const struct ctl *c, uint64_t *out)
 
 static bool seconds_given(const struct ctl *c, const struct command_option *option, uint64_t *out)
 {
+	const char *text = ctl_value(c, option);
 	nsec_t time = 0;
 
-	if (!ctl_has(c, option))
+	if (!text)
 		return true;
-	if (!(option == &backup_full_every ? interval_parse : time_parse)(ctl_value(c, option), &time))
+	if (option == &backup_verify_every &&
+	    (strcasecmp(text, "never") == 0 || strcasecmp(text, "off") == 0)) {
+		*out = 0;
+		return true;
+	}
+	if (!(option == &backup_min_age ? time_parse : interval_parse)(text, &time))
 		return false;
-	*out = (uint64_t)(time / NSEC_SEC);
+	*out = MAX((uint64_t)(time / NSEC_SEC),
+	           (uint64_t)(option == &backup_verify_every)); /* 0s: at each run */
 	return true;
 }
 
@@ -45,6 +54,8 @@ const char *backup_check(const struct ctl *c)
 		return "--keep takes a number of runs from 1 to 10000";
 	if (!seconds_given(c, &backup_min_age, &n))
 		return "--min-age takes a time " TIME_EXAMPLES;
+	if (!seconds_given(c, &backup_verify_every, &n))
+		return "--verify-every takes weekly, off, or a time " TIME_EXAMPLES;
 	return seconds_given(c, &backup_full_every, &n) ? NULL : "--full-every takes a time " TIME_EXAMPLES;
 }
 
@@ -57,10 +68,12 @@ struct settings backup_settings(const struct ctl *c, const char *dir, const stru
 	                     ctl_has(c, &backup_each) || base->each,
 	                     base->keep,
 	                     base->min_age_s,
-	                     base->full_every_s};
+	                     base->full_every_s,
+	                     base->verify_every_s};
 
 	CHECK(keep_given(c, &s.keep) && seconds_given(c, &backup_min_age, &s.min_age_s) &&
-	      seconds_given(c, &backup_full_every, &s.full_every_s));
+	      seconds_given(c, &backup_full_every, &s.full_every_s) &&
+	      seconds_given(c, &backup_verify_every, &s.verify_every_s));
 	return s;
 }
 
@@ -98,6 +111,13 @@ void mark_make(const char *first, const char *second, char *out, size_t size)
 	for (size_t i = 0; 2 * i + 2 < size; i++)
 		snprintf(out + 2 * i, 3, "%02x", digest[i]);
 	mem_free(both);
+}
+
+bool interval_is_over(uint64_t began_ms, uint64_t every_s, uint64_t now_ms)
+{
+	const uint64_t every = 1000 * every_s, now = now_ms + MIN(every / 10, (uint64_t)EARLY_MS_MAX);
+
+	return now < began_ms || now - began_ms >= every;
 }
 
 const char *machine_name(void)

@@ -24,7 +24,7 @@ static bool is_index(const struct backup_index *index)
 	return good;
 }
 
-static void load_index(struct target *t)
+void target_reload(struct target *t)
 {
 	struct span text;
 	const int rc = plain_read(t->fd, INDEX_FILE, INDEX_BYTES_MAX, &text);
@@ -48,16 +48,23 @@ static void load_index(struct target *t)
 	span_free(&text);
 }
 
-bool target_save(struct target *t)
+int target_write_index(struct target *t)
 {
 	char *text = seal(TO_JSON(backup_index, &(struct backup_index){.guests = *t->index}));
 	const int rc = plain_write(t->fd, INDEX_FILE, span_of(text));
 
 	mem_free(text);
+	return rc;
+}
+
+bool target_save(struct target *t)
+{
+	const int rc = target_write_index(t);
+
 	return rc == 0 || fail("cannot write %s: %s", shown(t->path, INDEX_FILE), err_text(rc));
 }
 
-const struct index_entry *target_entry(const struct target *t, const char *guest)
+struct index_entry *target_entry(const struct target *t, const char *guest)
 {
 	FOR_EACH_IN(entry, t->index)
 		if (strcmp(entry->path, guest) == 0)
@@ -108,8 +115,11 @@ bool target_each(const struct target *t, const char *guest, void (*each)(void *c
                  void *ctx)
 {
 	const struct text_list guests = target_guests(t);
+	const size_t len = guest ? strcspn(guest, "/") : 0;
 	bool good = true, found = !guest;
 
+	if (guest && !guest[len + strspn(guest + len, "/")]) /* the shell completes a directory with a slash */
+		guest = arena_printf(ctl_arena(), "%.*s", (int)len, guest);
 	FOR_EACH_IN(one, &guests) {
 		struct history h;
 
@@ -129,8 +139,8 @@ bool target_each(const struct target *t, const char *guest, void (*each)(void *c
 
 /* --- opening --- */
 
-/* The length of the longest mount point in that table that has the path. */
-static size_t mount_length(const char *table, const char *path)
+/* The length of the longest mount point in that table that has the path. `is_rclone` may be NULL. */
+static size_t mount_length(const char *table, const char *path, bool *is_rclone)
 {
 	FILE *f = setmntent(table, "r");
 	const struct mntent *m;
@@ -143,21 +153,26 @@ static size_t mount_length(const char *table, const char *path)
 		while (n > 1 && m->mnt_dir[n - 1] == '/')
 			n--;
 		snprintf(real, sizeof(real), "%.*s/", (int)n, m->mnt_dir);
-		if (strncmp(path, real, n + 1) == 0 || (strncmp(path, real, n) == 0 && !path[n]))
-			longest = MAX(longest, n);
+		if (n < longest ||
+		    (strncmp(path, real, n + 1) != 0 && (strncmp(path, real, n) != 0 || path[n])))
+			continue;
+		longest = n;
+		if (is_rclone)
+			*is_rclone = strcmp(m->mnt_type, "fuse.rclone") == 0;
 	}
 	if (f)
 		endmntent(f);
 	return longest;
 }
 
-static bool is_fit(const struct target *t)
+static bool is_fit(struct target *t)
 {
 	if (ctl_is_on_mount(t->path))
 		return fail(
 			"%s is on the datastore, and would be lost with it; choose a directory on other disks",
 			shown(t->path, NULL));
-	return mount_length("/etc/fstab", t->path) <= mount_length("/proc/self/mounts", t->path) ||
+	return mount_length("/etc/fstab", t->path, NULL) <=
+	               mount_length("/proc/self/mounts", t->path, &t->is_rclone) ||
 	       fail("%s belongs on a file system of /etc/fstab that is not mounted; mount it",
 	            shown(t->path, NULL));
 }
@@ -181,8 +196,17 @@ bool target_lock(struct target *t)
 
 	if (rc < 0)
 		return fail("cannot lock %s: %s", shown(t->path, LOCK_FILE), err_text(rc));
-	load_index(t);
+	target_reload(t);
 	return true;
+}
+
+/* To close the file is not enough, since a process that was given up may still have it open. */
+void target_unlock(struct target *t)
+{
+	if (t->lock >= 0)
+		(void)flock(t->lock, LOCK_UN);
+	shut(t->lock);
+	t->lock = -1;
 }
 
 bool target_attach(const char *given, enum target_use use, struct target *out)
@@ -197,7 +221,7 @@ bool target_attach(const char *given, enum target_use use, struct target *out)
 		return false;
 	if (use == TARGET_READ)
 		(void)lock(out, O_RDONLY, LOCK_SH); /* a copy need not have that file */
-	load_index(out);
+	target_reload(out);
 	return use == TARGET_WRITE || !out->is_new ||
 	       fail("%s has no backups that you can read; name the directory that distcloud backup run "
 	            "got with --to, and see that it is mounted",
@@ -207,7 +231,7 @@ bool target_attach(const char *given, enum target_use use, struct target *out)
 void target_detach(struct target *t)
 {
 	shut(t->fd);
-	shut(t->lock);
+	target_unlock(t);
 	mem_free(t->fault);
 	mem_free(t->path);
 }

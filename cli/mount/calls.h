@@ -48,6 +48,10 @@ MUST_CHECK int call_level(int dir);
 MUST_CHECK int call_facts(int fd, struct facts *out);
 /* Of one path below `dir`. Only root may ask. The spans live until the thread's next call. */
 MUST_CHECK int call_last_known(int dir, const char *path, struct last_known *out);
+/* Calls each() for the entries of `path` and of its directories, down to KNOWN_DEPTH_MAX levels, until that
+ * returns false. The names are below `path`, and live until it returns. Only root may ask. */
+MUST_CHECK int call_last_known_below(int dir, const char *path,
+                                     bool (*each)(void *ctx, const struct last_known *k), void *ctx);
 /* "access server 19 on st2", of one that has `file` in `dir`. It lives until the next call. */
 const char *call_server_text(int dir, const char *file, server_id_t server);
 MUST_CHECK int call_snapshot(int dir, struct ioctl_snapshot *request);

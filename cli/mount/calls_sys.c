@@ -89,6 +89,27 @@ int call_last_known(int dir, const char *path, struct last_known *out)
 	return rc;
 }
 
+int call_last_known_below(int dir, const char *path, bool (*each)(void *ctx, const struct last_known *k),
+                          void *ctx)
+{
+	struct ioctl_last_known page = {.depth = KNOWN_DEPTH_MAX};
+
+	if (snprintf(page.path, sizeof(page.path), "%s", path) >= (int)sizeof(page.path))
+		return -ENAMETOOLONG;
+	do {
+		const int rc = call(dir, IOCTL_LAST_KNOWN, &page, &page.refusal);
+		struct cursor records = {page.records, page.bytes, false};
+		struct last_known k;
+
+		if (rc < 0)
+			return rc;
+		while (last_known_take(&records, &k))
+			if (k.name.len > 0 && !each(ctx, &k))
+				return 0;
+	} while (page.more);
+	return 0;
+}
+
 /* The catalog knows no reader without a lock. */
 const char *call_server_text(int dir, const char *file, server_id_t server)
 {

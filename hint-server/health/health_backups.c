@@ -5,12 +5,15 @@
 #include "hint-server/health/health.h"
 
 #define JOBS_NAMED_MAX 100u
+#define COUNT_MAX ((uint64_t)100000) /* of one job, so that no sum overflows */
 
 struct tally {
 	struct cluster_status *status;
 	uint64_t now_ms;
 	unsigned n[ARRAY_LEN(backup_job_state_texts)];
 	struct backup_job_record first[ARRAY_LEN(backup_job_state_texts)];
+	unsigned damaged; /* runs */
+	struct backup_job_record first_damaged;
 };
 
 static const char *keep_escaped(const struct tally *t, const char *given)
@@ -35,6 +38,7 @@ static void count(void *ctx, struct span value)
 	struct tally *t = ctx;
 	struct status_guest_backups *out = &t->status->guest_backups;
 	struct backup_job_record record, job = {0};
+	bool is_first, is_first_damaged;
 
 	if (!FROM_JSON_TEXT(backup_job_record, &a, value.p, value.len, &record) && !record.decoded_from)
 		return;
@@ -44,13 +48,23 @@ static void count(void *ctx, struct span value)
 	t->status->has.guest_backups = true;
 	out->jobs++;
 	out->guests += job.state == BACKUP_JOB_STOPPED ? 0 : (uint64_t)job.guests;
-	if (t->n[job.state]++ > 0 && out->list.n == JOBS_NAMED_MAX)
+	job.missed = MIN(record.missed, COUNT_MAX);
+	job.damaged = MIN(record.damaged, COUNT_MAX);
+	is_first = t->n[job.state] == 0;
+	is_first_damaged = t->damaged == 0 && job.damaged > 0;
+	/* A failed job counts by its guests, so that one failure hides no later one. */
+	t->n[job.state] += job.state == BACKUP_JOB_FAILED ? MAX((unsigned)job.missed, 1u) : 1;
+	t->damaged += (unsigned)job.damaged;
+	if (!is_first && !is_first_damaged && out->list.n == JOBS_NAMED_MAX)
 		return;
 	job.path = keep_escaped(t, record.path);
 	job.machine = keep_escaped(t, record.machine);
 	job.why = keep_escaped(t, record.why);
-	if (t->n[job.state] == 1)
+	job.damaged_guest = keep_escaped(t, record.damaged_guest);
+	if (is_first)
 		t->first[job.state] = job;
+	if (is_first_damaged)
+		t->first_damaged = job;
 	if (out->list.n < JOBS_NAMED_MAX)
 		LIST_APPEND(t->status->arena, &out->list, arena_dup(t->status->arena, &job, sizeof(job)));
 }
@@ -75,6 +89,10 @@ void health_judge_backups(struct hint *h, struct cluster_status *status, project
 	while (!project && catalog_project_next(h->catalog, p.number, &p))
 		catalog_backup_jobs(h->catalog, p.number, count, &t);
 	judge(&t, BACKUP_JOB_FAILED, PROBLEM_GUEST_BACKUP_FAILED);
+	if (t.damaged > 0)
+		PROBLEM_ADD(status, GUEST_BACKUP_DAMAGED, .name = t.first_damaged.path,
+		            .host = t.first_damaged.machine, .more = t.damaged - 1,
+		            .detail = t.first_damaged.damaged_guest);
 	judge(&t, BACKUP_JOB_STOPPED, PROBLEM_GUEST_BACKUP_STOPPED);
 	judge(&t, BACKUP_JOB_INCOMPLETE, PROBLEM_GUEST_BACKUP_INCOMPLETE);
 }

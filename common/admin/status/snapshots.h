@@ -42,7 +42,10 @@ SCHEMA_ENUM(backup_job_state, BACKUP_JOB_UNKNOWN, BACKUP_JOB_STATE_NAMES);
 	X(ENUM(backup_job_state), state) \
 	X(SIGNED, time_ms) \
 	X(SIGNED, guests) \
-	X(TEXT, why)
+	X(TEXT, why) \
+	X(NUMBER, missed, OPTIONAL, DOC("the guests that its last run has left without a backup")) \
+	X(NUMBER, damaged, OPTIONAL, DOC("the runs in its target that are known to be damaged")) \
+	X(TEXT, damaged_guest, OPTIONAL, DOC("the first guest with such a run"))
 SCHEMA(backup_job_record, BACKUP_JOB_RECORD_FIELDS);
 
 #define STATUS_GUEST_BACKUPS_FIELDS(X) \

@@ -389,6 +389,10 @@
 	X(GUEST_BACKUP_FAILED, "guest-backup-failed", WARNING, NOTHING, \
 	  "the nightly backup of {name} by {host}{more} has failed, or has found a fault: {detail}", \
 	  "on that machine see journalctl -u distcloud-backup, fix the cause, and run distcloud backup run") \
+	X(GUEST_BACKUP_DAMAGED, "guest-backup-damaged", WARNING, NOTHING, \
+	  "a backup of {name} by {host}{more} cannot be restored whole, such as one of {detail}", \
+	  "check the disks of the target; on that machine distcloud backup verify TARGET names the runs: put " \
+	  "them back and verify again, or delete them and run distcloud backup run") \
 	X(GUEST_BACKUP_STOPPED, "guest-backup-stopped", WARNING, NOTHING, \
 	  "the nightly backup of {name} by {host}{more} has had no result for {n} h, and its snapshots grow", \
 	  "start that machine and its distcloud-backup.timer, and check its clock; if it is gone, set the " \

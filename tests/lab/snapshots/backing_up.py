@@ -35,10 +35,10 @@ def backup(cluster, *words, well=0, says="", text=False, before=(), ahead=None, 
 
 
 def killed(cluster, call, when, *words, ahead=None):
-    """True if it came as far as that system call for that time, and got SIGKILL before it."""
-    done = subprocess.run(["strace", "-qq", "-o", "/dev/null", "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={when}",
+    """True if it came as far as that system call for that time, and got SIGKILL before it. That may hit only the process of one guest."""
+    done = subprocess.run(["strace", "-fqq", "-o", "/dev/null", "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={when}",
                            *argv(cluster, "backup", *words, ahead=ahead)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
-    expect(f"it is killed, or succeeds: {done.stderr}", done.returncode in (0, -9) or is_not_yet(done.stderr))
+    expect(f"it is killed, or succeeds: {done.stderr}", done.returncode in (0, -9) or "has died" in done.stderr or is_not_yet(done.stderr))
     return done.returncode != 0
 
 

@@ -64,6 +64,7 @@ class Month:
         self.words = ("run", self.top, "--each", "--to", self.target, "--keep", KEEP, "--full-every", f"{CHAIN}d")
         self.guests, self.model, self.made = {}, {}, 0
         self.saved, self.kept, self.gone = {}, {}, {}       # by guest: the nights of all runs, the kept runs, the last ones
+        self.replaced = {}      # by guest: the nights before which a disk was replaced
         self.worst, self.kills, self.chains_deleted, self.largest = 0, 0, 0, 0
 
     def new_disk(self, guest, name=None):
@@ -90,6 +91,7 @@ class Month:
             disks.append(self.new_disk(guest))
         elif night % 8 == 7:
             os.unlink(disks[0].at())
+            self.replaced.setdefault(guest, []).append(night)
             disks[0] = self.new_disk(guest, os.path.basename(disks[0].path))
         elif night % 2 == 0:
             disks[0].resize(self.random.randrange(MIB, DISK_MOST) & self.random.choice([-1, -PAGE]))
@@ -156,17 +158,23 @@ class Month:
             restores(self.cluster, self.target, guest, name, self.model[self.saved[guest][name]][guest])
 
     def is_bounded(self):
-        """No chain is older than the runs to keep need, and no file lies beside the runs."""
+        """No chain is older than the runs to keep and the replaced disks need, and no file lies beside the runs."""
         listed = backup(self.cluster, "list", self.target)
         for guest in self.guests:
             rows = [row for row in listed if row["guest"] == guest]
             nights = self.saved[guest]
-            expect(f"{guest} has no chain too many: {rows}", rows[0]["chain"] == rows[-KEEP:][0]["chain"])
+            first = rows[-KEEP:][0]["chain"]
+            needed = {row["chain"] for row in rows if nights[row["run"]] in self.last_nights_of_replaced_disks(guest)}
+            expect(f"{guest} has no chain too many: {rows}", all(row["chain"] >= first or row["chain"] in needed for row in rows))
+            expect(f"and the last run of each replaced disk: {rows}", self.last_nights_of_replaced_disks(guest) <= {nights[row["run"]] for row in rows})
             expect(f"nor one too long: {rows}", all(nights[row["run"]] - nights[row["chain"]] < CHAIN for row in rows))
         size = sum(os.path.getsize(path) for path in files_in(self.target))
         data = sum(file["data_bytes"] + TABLES for row in listed for file in row["files"])
         expect(f"the target has {size} bytes, and its runs need {data}", size <= data)
         self.largest = max(self.largest, size / sum(len(data) for files in self.last_states() for data in files.values()))
+
+    def last_nights_of_replaced_disks(self, guest):
+        return {max(n for n in self.saved[guest].values() if n < night) for night in self.replaced.get(guest, [])}
 
     def last_states(self):
         return [self.model[max(nights.values())][guest] for guest, nights in self.saved.items()]

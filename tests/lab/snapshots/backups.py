@@ -512,7 +512,7 @@ def lacks(cluster):
     patch(copy := f"{target}/101/{rows['101']['run']}/proxmox.json", 5, b"?")
     backup(cluster, "verify", target, well=2, says=copy)
     os.chown(f"{storage}/guests", USER, USER)
-    (row,) = backup(cluster, "run", f"{storage}/images/101", "--to", target, says="is not root's with mode 0700")
+    (row,) = backup(cluster, "run", f"{storage}/images/101", "--to", target, well=1, says="is not root's with mode 0700")
     expect("one that a user could have written is not taken", not os.path.exists(f"{target}/101/{row['run']}/proxmox.json"))
 
 
@@ -533,7 +533,7 @@ def jobs(cluster):
     job = backup(cluster, *schedule, well=1, says="let cron call")
     expect(f"it keeps by age too: {job}", (job["min_age_s"], job["timer"]) == (24 * 3600, None))
     expect("status has it", [(j["path"], j["machine"], j["state"]) for j in warns(cluster)["guest_backups"]["list"]] == [("/jobs", host, "scheduled")])
-    rows = [backup(cluster, "run", *NEW_CHAIN, ahead=f"+{hours}h")[0] for hours in (0, 1, 2, 26)]
+    rows = [backup(cluster, "run", *NEW_CHAIN, ahead=f"{hours - 26:+}h")[0] for hours in (0, 1, 2, 26)]
     expect(f"runs by hand push none out: {rows}", [len(row["deleted"]) for row in rows] == [0, 0, 0, 2])
     expect("status tells", "guests:   1 was backed up in the last run of 1 nightly job\n" in cluster.distcloud("status"))
 
@@ -561,7 +561,7 @@ def jobs(cluster):
         os.rmdir(f"{top}/{below}")
         backup(cluster, "run", top)
         warns(cluster)
-    backup(cluster, "run", top, "--to", target, ahead="-37h")
+    backup(cluster, "run", top, "--to", target, ahead="-37h", well=1, says="in the future")
     expect("a stopped job holds a snapshot", "no result for 37 h, and its snapshots grow" in str(warns(cluster, "guest-backup-stopped")["warnings"]))
 
     os.rename(f"{cluster.root}/backups.json", f"{cluster.root}/lost.json")      # with its machine
@@ -582,7 +582,7 @@ def member(cluster):
     disk, target, host = Image(cluster, "/geo/g/disk", MIB), new_target(cluster, "member"), socket.gethostname().split(".")[0]
     backup(cluster, "schedule", becomes_member(cluster, cluster.sites[1]), "--each", "--to", target, "--keep", 2, well=1)
     restores(cluster, target, "g", backup(cluster, "run")[0]["run"], content(disk))
-    backup(cluster, "run", ahead="-37h")
+    backup(cluster, "run", ahead="-37h", well=1, says="in the future")
     expect("administrators see its job", "backup of /geo by" in str(warns(cluster, "guest-backup-stopped")["warnings"]))
     os.unlink(f"{cluster.root}/backups.json")
     backup(cluster, "unschedule", "--yes", on_mount(cluster, "/geo"), "--machine", host)
