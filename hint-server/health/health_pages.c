@@ -17,7 +17,8 @@ static int by_place(const void *a, const void *b)
 	return (x->page > y->page) - (x->page < y->page);
 }
 
-/* Each page once for every server that has found it bad, sorted; mem_free() it. NULL: there is none. */
+/* Each page once for every server that has found it bad, sorted; mem_free() it. NULL: there is none.
+ * The last report of a dead server counts, since its death mends nothing. The others show an overwrite. */
 static struct report_page *collect(struct hint *h, size_t *n)
 {
 	struct report_page *all = NULL;
@@ -26,7 +27,8 @@ static struct report_page *collect(struct hint *h, size_t *n)
 
 	*n = 0;
 	while (catalog_server_next(h->catalog, s.id, &s)) {
-		if (s.kind != SERVER_CORE || !report_of(h, s.id, &r) || !r.recent || !r.details->bad_pages)
+		if (s.kind != SERVER_CORE || !report_of(h, s.id, &r) || !r.details->bad_pages ||
+		    (!r.recent && hint_server_state(h, &s) == SERVER_DRAINED))
 			continue;
 		all = mem_resize(all, *n + r.details->bad_pages, sizeof(*all));
 		memcpy(all + *n, r.details->bad_page, r.details->bad_pages * sizeof(*all));
