@@ -1,8 +1,6 @@
 /* The queue of the mail or of one program, and when it may send. */
 #include "cli/notify/decide.h"
 
-#include "common/admin/limits.h"
-
 #define VOTER_DELAY_MS 90000 /* three looks, for the voter before this one to mail */
 #define MESSAGES_AN_HOUR 6u /* that go out at once */
 #define PAUSE_MINUTES 15 /* after a message, once those of the hour are used up */
@@ -12,7 +10,12 @@
 
 bool channel_is_mail(const struct channel *channel)
 {
-	return strcmp(channel->name, CHANNEL_MAIL) == 0;
+	return strcmp(channel->name, CHANNEL_MAIL) == 0 || channel_is_backlog(channel);
+}
+
+bool channel_is_backlog(const struct channel *channel)
+{
+	return strncmp(channel->name, CHANNEL_MAIL "/", strlen(CHANNEL_MAIL "/")) == 0;
 }
 
 static void queue(struct channel *channel, const struct notify_event *event, int64_t now)
@@ -57,63 +60,22 @@ static void count_message(struct number_list *sent, int64_t now)
 
 /* --- among voters --- */
 
-/* A sendmail may accept what it never delivers. So each voter mails what is critical, and drills and tests. */
-static bool is_for_one_voter(const struct notify_event *e)
-{
-	return event_severity(e) == SEVERITY_ERROR || event_severity(e) == SEVERITY_WARNING;
-}
-
-/* FNV-1a, so that the catalog needs no room for names. */
-static const char *mark_of(const char *key, enum event_kind kind)
-{
-	uint64_t hash = UINT64_C(0xcbf29ce484222325) ^ (uint8_t)*event_kind_name(kind);
-
-	for (; *key; key++)
-		hash = (hash * UINT64_C(0x100000001b3)) ^ (uint8_t)*key;
-	return arena_printf(ctl_arena(), "%016" PRIx64, hash);
-}
-
-/* INT64_MIN: nobody has. */
-static int64_t mailed_at(const struct named_number_list *told, const char *key, enum event_kind kind,
-                         int64_t now)
-{
-	const struct named_number *age = MAP_FIND(told, mark_of(key, kind));
-
-	return age ? now - (int64_t)age->value : INT64_MIN;
-}
-
-struct text_list channel_marks(const struct channel *channel)
-{
-	struct text_list marks = {0};
-
-	FOR_EACH_IN(e, &channel->events)
-		if (is_for_one_voter(e))
-			LIST_APPEND(ctl_arena(), &marks, mark_of(e->key, e->event));
-	return marks;
-}
-
 /* Another voter's message counts as this one's, or the three would send three times as many. */
-void channel_follow(struct channel *channel, const struct tracked_problem_list *problems,
-                    const struct named_number_list *told, int64_t now)
+void channel_follow(struct channel *channel, const struct notify_state *state, const struct look *look)
 {
 	const size_t before = channel->events.n;
 
-	for (size_t i = before; i-- > 0;) {
-		const struct notify_event *e = channel->events.at[i];
-
-		if (is_for_one_voter(e) && mailed_at(told, e->key, e->event, now) >= e->after)
+	for (size_t i = before; i-- > 0;)
+		if (marks_have(state, look, channel->events.at[i]))
 			list_remove(&channel->events, i);
-	}
 	if (channel->events.n < before)
-		count_message(&channel->sent, now);
+		count_message(&channel->sent, look->now);
 	/* The last word on a problem that is there must not be another voter's "it has ended". */
-	FOR_EACH_IN(p, problems) {
-		const int64_t ended = mailed_at(told, p->key, EVENT_ENDED, now);
-
-		if (p->open && p->there && ended >= p->since &&
-		    ended > mailed_at(told, p->key, EVENT_BEGAN, now) && !MAP_FIND(&channel->events, p->key))
-			queue(channel, watch_event(p, EVENT_BEGAN, ended), now);
-	}
+	FOR_EACH_IN(p, &state->problems)
+		if (p->open && p->there && !p->hidden && marks_say_ended(state, look, p) &&
+		    !MAP_FIND(&channel->events, p->key))
+			queue(channel, watch_event(p, EVENT_BEGAN, marks_mailed_at(look, p->key, EVENT_ENDED)),
+			      look->now);
 }
 
 /* --- when --- */
@@ -135,7 +97,7 @@ bool channel_is_due(const struct channel *channel, int64_t now, int64_t minute, 
 	FOR_EACH_IN(e, &channel->events) {
 		const int64_t at = MAX(e->queued, allowed_at(&channel->sent, e, minute));
 
-		if (now >= at + (is_for_one_voter(e) ? voters_before * (int64_t)VOTER_DELAY_MS : 0))
+		if (now >= at + (marks_is_for_one_voter(e) ? voters_before * (int64_t)VOTER_DELAY_MS : 0))
 			return true;
 	}
 	return false;

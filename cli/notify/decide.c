@@ -34,6 +34,14 @@ void notify_take_settings(struct notify_state *state, const struct notify_settin
 			list_remove(&state->channels, i);
 	FIELD_SET(state, mail, mail);
 	FIELD_SET(state, after_s, cluster->after_s);
+	state->remind_s = MIN(cluster->remind_s, NOTIFY_REMIND_MAX_S);
+}
+
+/* A time of this boot is later than `booted`, and one of an earlier boot is not. */
+void notify_note_boot(struct notify_state *state)
+{
+	state->booted = MAX(state->clock, state->looked);
+	FIELD_SET(state, clock, state->booted + 1);
 }
 
 /* A joined machine's configuration says "no", unless a disk has corrected that in time. */
@@ -61,6 +69,9 @@ static void update_channels(struct notify_state *state, const struct look *look)
 		LIST_APPEND(ctl_arena(), &channels, channel_called(state, program->name, look->now));
 	if (state->mail.n > 0)
 		LIST_APPEND(ctl_arena(), &channels, channel_called(state, CHANNEL_MAIL, look->now));
+	FOR_EACH_IN(channel, &state->channels)
+		if (channel_is_backlog(channel) && !channel->invalid && channel->events.n > 0)
+			LIST_APPEND(ctl_arena(), &channels, channel);
 	FIELD_SET(state, channels, channels);
 }
 
@@ -96,7 +107,9 @@ static unsigned voters_before(const struct look *look)
 	unsigned n = 0;
 
 	FOR_EACH_IN(voter, &look->cluster->voters)
-		n += voter->id < look->id && voter->heard && voter->has.age_ms && !*voter->failure;
+		n += voter->id < look->id && voter->heard && voter->has.age_ms &&
+		     (!*voter->failure ||
+		      strncmp(voter->failure, ADDRESS_FAILURE, strlen(ADDRESS_FAILURE)) == 0);
 	return n;
 }
 
@@ -110,16 +123,22 @@ struct channel_list notify_decide(struct notify_state *state, const struct look 
 	FIELD_SET(state, looked, look->now);
 	state->has.problems = true;
 	update_channels(state, look);
-	watch_problems(&state->problems, look, elapsed, minute, &events);
+	watch_problems(state, look, elapsed, &events);
 	if (look->status)
 		watch_drills(state, look, &events);
 	watch_tests(state, look, &events);
 	FOR_EACH_IN(channel, &state->channels) {
-		const bool is_shared = channel_is_mail(channel) && look->cluster;
+		const bool is_mail = strcmp(channel->name, CHANNEL_MAIL) == 0,
+			   is_shared = is_mail && look->cluster;
 
-		channel_post(channel, &events, look->now);
+		if (channel_is_backlog(channel))
+			addresses_update_backlog(channel, &events, look->now);
+		else
+			channel_post(channel, &events, look->now);
 		if (is_shared)
-			channel_follow(channel, &state->problems, &look->cluster->told, look->now);
+			channel_follow(channel, state, look);
+		if (is_mail)
+			reminders_post(state, look, channel);
 		if (channel_is_due(channel, look->now, minute, is_shared ? voters_before(look) : 0))
 			LIST_APPEND(ctl_arena(), &due, channel);
 	}

@@ -2,7 +2,6 @@
 #include "cli/notify/private.h"
 
 #include "cli/base/files.h"
-#include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
@@ -18,6 +17,7 @@
 #include <unistd.h>
 
 #define WITHIN_S 60
+#define ALL_MAILS_WITHIN_S 480u /* well within the time limit of distcloud-notify.service */
 #define LOOK_EVERY_US 10000
 #define PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define A_PROGRAM "a program in " NOTIFY_PROGRAMS
@@ -109,9 +109,9 @@ static pid_t start(const char *const argv[], int in, int out)
 }
 
 /* One that is killed is not waited for: it may hang on a disk. */
-static bool ends_well(pid_t pid, const char *what, struct failure *out)
+static bool ends_well(pid_t pid, const char *what, int within_s, struct failure *out)
 {
-	const nsec_t end = clock_boottime() + WITHIN_S * NSEC_SEC;
+	const nsec_t end = clock_boottime() + within_s * NSEC_SEC;
 	int state = 0;
 	pid_t ended;
 
@@ -119,7 +119,7 @@ static bool ends_well(pid_t pid, const char *what, struct failure *out)
 		usleep(LOOK_EVERY_US);
 	if (ended != pid) {
 		(void)kill(-pid, SIGKILL);
-		snprintf(out->brief, sizeof(out->brief), "%s has not ended within %d s", what, WITHIN_S);
+		snprintf(out->brief, sizeof(out->brief), "%s has not ended within %d s", what, within_s);
 	} else if (WIFSIGNALED(state)) {
 		snprintf(out->brief, sizeof(out->brief), "%s was killed by signal %d", what, WTERMSIG(state));
 	} else if (WEXITSTATUS(state) != 0) {
@@ -139,7 +139,8 @@ static void take_output(int fd, struct failure *out)
 }
 
 /* Files instead of pipes: a sendmail leaves a child behind that delivers, and a program need not read. */
-static bool run(const char *what, const char *const argv[], const char *input, struct failure *out)
+static bool run(const char *what, const char *const argv[], const char *input, int within_s,
+                struct failure *out)
 {
 	const int in = memfd_create("message", MFD_CLOEXEC), output = memfd_create("output", MFD_CLOEXEC);
 	const bool ready =
@@ -149,21 +150,19 @@ static bool run(const char *what, const char *const argv[], const char *input, s
 	*out = (struct failure){0};
 	if (pid < 0)
 		snprintf(out->brief, sizeof(out->brief), "%s cannot be started: %s", what, err_text(-errno));
-	else if (!ends_well(pid, what, out))
+	else if (!ends_well(pid, what, within_s, out))
 		take_output(output, out);
 	shut(in);
 	shut(output);
 	return !out->brief[0];
 }
 
-bool deliver_mail(const struct text_list *addresses, const char *mail, struct failure *out)
+bool deliver_mail(const char *address, const char *mail, size_t mails, struct failure *out)
 {
-	const char *argv[3 + NOTIFY_ADDRESSES_MAX + 1] = {find_sendmail(), "-i", "--"};
+	const char *sendmail = find_sendmail();
+	const char *const argv[] = {sendmail ? sendmail : "/usr/sbin/sendmail", "-i", "--", address, NULL};
 
-	for (size_t i = 0; i < addresses->n && i < NOTIFY_ADDRESSES_MAX; i++)
-		argv[3 + i] = addresses->at[i];
-	argv[0] = argv[0] ? argv[0] : "/usr/sbin/sendmail";
-	return run("sendmail", argv, mail, out);
+	return run("sendmail", argv, mail, MIN(WITHIN_S, (int)(ALL_MAILS_WITHIN_S / mails)), out);
 }
 
 bool deliver_to_program(const char *dir, const char *name, const struct notify_message *message,
@@ -173,5 +172,5 @@ bool deliver_to_program(const char *dir, const char *name, const struct notify_m
 		schema_dump(ctl_arena(), schema_encode(schema_notify_message(), message, false), JSON_COMPACT);
 	const char *const argv[] = {arena_printf(ctl_arena(), "%s/%s", dir, name), NULL};
 
-	return run(A_PROGRAM, argv, arena_printf(ctl_arena(), "%s\n", json), out);
+	return run(A_PROGRAM, argv, arena_printf(ctl_arena(), "%s\n", json), WITHIN_S, out);
 }

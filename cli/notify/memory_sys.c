@@ -21,6 +21,8 @@ static const char *lasting_part(struct notify_state state)
 {
 	FIELD_CLEAR(&state, problems); /* when one begins or ends, the channels change too */
 	FIELD_CLEAR(&state, looked);
+	FIELD_CLEAR(&state, watched);
+	FIELD_CLEAR(&state, booted);
 	FIELD_CLEAR(&state, clock);
 	FIELD_CLEAR(&state, boot);
 	return TO_JSON_TEXT(notify_state, ctl_arena(), &state, JSON_SORT_KEYS);
@@ -58,6 +60,7 @@ bool memory_open(struct memory *m, const char *dir, uint64_t cluster, server_id_
 	m->lasting = lasting_part(copy);
 	if (!load(m->volatile_path, &m->state)) {
 		m->state = copy;
+		notify_note_boot(&m->state);
 		FIELD_SET(&m->state, boot, boot_ms());
 	}
 	memory_tick(m);

@@ -8,46 +8,9 @@
 #include <stdlib.h>
 
 #define LISTED_MAX 100u /* in the text */
-#define SUBJECT_BYTES 160
 #define NAME_BYTES 256
 #define WORD_BYTES 18       /* of the subject: encoded, they fit on a line */
 #define MAIL_LINE_BYTES 900 /* SMTP allows 998 */
-
-/* The most severe begin comes first. */
-static unsigned place_of(const struct notify_event *event)
-{
-	const unsigned severity = SEVERITY_CRITICAL - MAX(event_severity(event), SEVERITY_WARNING);
-
-	return event->event == EVENT_BEGAN ? severity : event->event == EVENT_ENDED ? 3 + severity : 6;
-}
-
-static struct notify_event_list sorted(const struct notify_event_list *events)
-{
-	struct notify_event_list list = {0};
-
-	for (unsigned place = 0; place <= 6; place++)
-		FOR_EACH_IN(event, events)
-			if (place_of(event) == place)
-				LIST_APPEND(ctl_arena(), &list, event);
-	return list;
-}
-
-static const char *label_of(const struct notify_event *event)
-{
-	return event->event == EVENT_BEGAN ? event->severity : FIELD_TEXT_OF(notify_event, event, event);
-}
-
-static const char *subject_of(const char *cluster, const struct notify_event_list *list)
-{
-	const struct notify_event *first = list->at[0];
-	char text[SUBJECT_BYTES], more[40] = "";
-
-	text_escape(text, sizeof(text), first->text);
-	if (list->n > 1)
-		snprintf(more, sizeof(more), " (and %zu more)", list->n - 1);
-	return arena_printf(ctl_arena(), "[%s] %s: %s%s%s", *cluster ? cluster : "distcloud", label_of(first),
-	                    text, strlen(text) < strlen(first->text) ? "..." : "", more);
-}
 
 /* --- the text --- */
 
@@ -61,10 +24,12 @@ static void write_event(FILE *f, const struct notify_event *event)
 {
 	const int64_t returns = event->returns;
 
-	fprintf(f, "%s: %s\n%s", label_of(event), event->text, event->report ? event->report : "");
+	fprintf(f, "%s: %s\n%s", subject_label(event), event->text, event->report ? event->report : "");
 	write_time(f, "since:", event->began_ms);
 	if (event->event == EVENT_ENDED)
 		write_time(f, "until:", event->ended_ms);
+	if (event->reminder)
+		fputs("    it still lasts; this is a reminder\n", f);
 	if (returns)
 		fprintf(f, "    it went and came back %" PRId64 " time%s\n", returns, returns == 1 ? "" : "s");
 	if (event->event == EVENT_BEGAN && *event->remedy)
@@ -78,10 +43,15 @@ static void write_others(FILE *f, const struct notify_event_list *events,
 {
 	unsigned n = 0;
 
-	FOR_EACH_IN(problem, problems)
-		if (problem->there && !MAP_FIND(events, problem->key) && n++ < LISTED_MAX)
-			fprintf(f, "%s    %s: %s\n", n == 1 ? "Other problems now:\n" : "",
-			        severity_name(problem->severity), problem->text);
+	FOR_EACH_IN(problem, problems) {
+		const struct notify_event *e = MAP_FIND(events, problem->key);
+
+		/* One may have returned while the message of its end was waiting. */
+		if ((problem->there || problem->hidden) && (!e || e->event == EVENT_ENDED) && n++ < LISTED_MAX)
+			fprintf(f, "%s    %s: %s%s\n", n == 1 ? "Other problems now:\n" : "",
+			        severity_name(problem->severity), problem->text,
+			        problem->hidden ? " (as last seen)" : "");
+	}
 	if (n > LISTED_MAX)
 		fprintf(f, "    and %u more\n", n - LISTED_MAX);
 	fputs(n ? "\n" : "No other problem is known.\n\n", f);
@@ -105,7 +75,7 @@ struct notify_message message_make(const char *cluster, const char *host,
                                    const struct tracked_problem_list *problems,
                                    const struct cluster_status *status)
 {
-	struct notify_message message = {.events = sorted(events)};
+	struct notify_message message = {.events = subject_sort(events)};
 	const struct notify_event_list *list = &message.events;
 	char name[NAME_BYTES], machine[NAME_BYTES], *text;
 	size_t len;
@@ -125,7 +95,7 @@ struct notify_message message_make(const char *cluster, const char *host,
 	CHECK(fclose(f) == 0);
 	message.cluster = arena_text(ctl_arena(), name);
 	message.host = arena_text(ctl_arena(), machine);
-	message.subject = subject_of(name, list);
+	message.subject = subject_of(name, list, problems);
 	message.text = arena_text(ctl_arena(), text);
 	free(text);
 	return message;
@@ -177,17 +147,16 @@ static void write_body(FILE *f, const char *text)
 	}
 }
 
-/* sendmail adds From, Date and Message-ID, as this machine's mail is set up. */
-const char *message_mail(const struct notify_message *message, const struct text_list *addresses)
+/* sendmail adds From, Date and Message-ID, as this machine's mail is set up. Not each adds a domain to a bare
+ * name in To, and relays refuse such a header. */
+const char *message_mail(const struct notify_message *message, const char *address)
 {
 	char *text, *mail;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
 
 	CHECK(f);
-	for (size_t i = 0; i < addresses->n; i++)
-		fprintf(f, "%s %s", i ? ",\n" : "To:", addresses->at[i]);
-	fputc('\n', f);
+	fprintf(f, "To: %s\n", strchr(address, '@') ? address : "undisclosed-recipients:;");
 	write_subject(f, message->subject);
 	fputs("Auto-Submitted: auto-generated\nMIME-Version: 1.0\nContent-Type: text/plain; charset=UTF-8\n"
 	      "Content-Transfer-Encoding: 8bit\n\n",

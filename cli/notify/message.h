@@ -13,4 +13,10 @@ struct notify_message message_make(const char *cluster, const char *host,
                                    const struct notify_event_list *events,
                                    const struct tracked_problem_list *problems,
                                    const struct cluster_status *status);
-const char *message_mail(const struct notify_message *message, const struct text_list *addresses); /* whole */
+const char *message_mail(const struct notify_message *message, const char *address); /* with its headers */
+
+/* --- subject.c --- */
+struct notify_event_list subject_sort(const struct notify_event_list *events);
+const char *subject_label(const struct notify_event *event); /* such as "error" or "ended" */
+const char *subject_of(const char *cluster, const struct notify_event_list *sorted,
+                       const struct tracked_problem_list *problems);

@@ -21,8 +21,8 @@ MUST_CHECK int notify_ask(struct ctl *c, const struct notify_order *in, struct n
 /* --- deliver_sys.c --- */
 struct program_list deliver_find_programs(const char *dir);
 const char *deliver_mail_lacks(void); /* "", or why no mail can be sent */
-/* Both wait, for a minute at most. */
-bool deliver_mail(const struct text_list *addresses, const char *mail, struct failure *out);
+/* Both wait, for a minute at most. That is less if the mail is one of many `mails`. */
+bool deliver_mail(const char *address, const char *mail, size_t mails, struct failure *out);
 bool deliver_to_program(const char *dir, const char *name, const struct notify_message *message,
                         struct failure *out);
 

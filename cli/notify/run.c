@@ -12,7 +12,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define DELIVERY_FIELDS(X) X(TEXT, way, DOC("mail, or a program")) X(TEXT, subject) X(TEXT, failure)
+#define DELIVERY_FIELDS(X) \
+	X(TEXT, way, DOC("mail, or a program")) \
+	X(TEXT, subject) \
+	X(TEXT, failure) X(TEXTS, addresses, OPTIONAL, DOC("of the mails that had this outcome"))
 SCHEMA(delivery, DELIVERY_FIELDS);
 #define NOTIFY_RESULT_FIELDS(X) \
 	X(FLAG, vote) X(LIST(delivery), deliveries) X(NUMBER, waiting, DOC("events that are not sent yet"))
@@ -26,6 +29,7 @@ struct run {
 	char *dir, *programs_dir;
 	struct memory memory;
 	const struct notify_settings *cluster; /* NULL: the leader has given none */
+	const struct cluster_status *status; /* likewise */
 	struct program_list programs;
 	struct notify_order report; /* for the leader */
 	struct notify_result result;
@@ -111,32 +115,61 @@ static const char *lack_of(const struct run *r, const struct channel *channel)
 	return channel_is_mail(channel) ? deliver_mail_lacks() : program ? program->unsafe : "";
 }
 
-static bool send_message(const struct run *r, const struct channel *channel,
-                         const struct notify_message *message, struct failure *out)
+static struct notify_message message_of(const struct run *r, const struct notify_event_list *events)
 {
-	snprintf(out->brief, sizeof(out->brief), "%s", lack_of(r, channel));
-	if (out->brief[0])
-		return false;
-	if (!channel_is_mail(channel))
-		return deliver_to_program(r->programs_dir, channel->name, message, out);
-	return deliver_mail(&r->memory.state.mail, message_mail(message, &r->memory.state.mail), out);
+	return message_make(r->c->config->name, r->host, events, &r->memory.state.problems, r->status);
 }
 
-static void deliver(struct run *r, struct channel *channel, const struct cluster_status *status)
+/* Mails to several addresses with the same outcome are one delivery. */
+static void note_delivery(struct run *r, struct delivery delivery, const struct failure *failure)
 {
-	const struct notify_message message =
-		message_make(r->c->config->name, r->host, &channel->events, &r->memory.state.problems, status);
-	struct failure failure = {0};
-	const bool good = send_message(r, channel, &message, &failure), is_mail = channel_is_mail(channel);
+	delivery.failure = arena_printf(ctl_arena(), "%s%s%s", failure->brief, failure->said[0] ? ": " : "",
+	                                failure->said);
+	r->failed |= *delivery.failure != '\0';
+	FOR_EACH_IN(known, &r->result.deliveries) {
+		if (strcmp(known->way, delivery.way) != 0 || strcmp(known->subject, delivery.subject) != 0 ||
+		    strcmp(known->failure, delivery.failure) != 0)
+			continue;
+		FOR_EACH_IN(address, &delivery.addresses)
+			LIST_APPEND(ctl_arena(), &known->addresses, address);
+		return;
+	}
+	LIST_APPEND(ctl_arena(), &r->result.deliveries, arena_dup(ctl_arena(), &delivery, sizeof(delivery)));
+}
 
-	if (good && is_mail)
-		FIELD_SET(&r->report, told, channel_marks(channel));
-	channel_done(channel, r->memory.now, notify_minute(&r->memory.state), good ? NULL : failure.brief);
-	r->failed |= !good;
-	LIST_NEW(ctl_arena(), &r->result.deliveries, .subject = message.subject,
-	         .way = is_mail ? "mail" : arena_printf(ctl_arena(), "%s/%s", r->programs_dir, channel->name),
-	         .failure = arena_printf(ctl_arena(), "%s%s%s", failure.brief, failure.said[0] ? ": " : "",
-	                                 failure.said));
+static const char *send_mail(void *ctx, const char *address, const struct notify_event_list *events)
+{
+	struct run *r = ctx;
+	const struct notify_message message = message_of(r, events);
+	struct delivery delivery = {.way = "mail", .subject = message.subject};
+	struct failure failure = {0};
+
+	snprintf(failure.brief, sizeof(failure.brief), "%s", deliver_mail_lacks());
+	if (!failure.brief[0])
+		deliver_mail(address, message_mail(&message, address), r->memory.state.mail.n, &failure);
+	LIST_APPEND(ctl_arena(), &delivery.addresses, address);
+	note_delivery(r, delivery, &failure);
+	return failure.brief[0] ? arena_text(ctl_arena(), failure.brief) : NULL;
+}
+
+static void run_program(struct run *r, struct channel *channel)
+{
+	const struct notify_message message = message_of(r, &channel->events);
+	const char *path = arena_printf(ctl_arena(), "%s/%s", r->programs_dir, channel->name);
+	struct failure failure = {0};
+
+	snprintf(failure.brief, sizeof(failure.brief), "%s", lack_of(r, channel));
+	if (!failure.brief[0])
+		deliver_to_program(r->programs_dir, channel->name, &message, &failure);
+	channel_done(channel, r->memory.now, notify_minute(&r->memory.state),
+	             failure.brief[0] ? failure.brief : NULL);
+	note_delivery(r, (struct delivery){.way = path, .subject = message.subject}, &failure);
+}
+
+/* The monitor's warnings come with the overview, and those of certificates with the mode of TLS. */
+static bool lacks_warnings(const struct cluster_status *status)
+{
+	return status && ((status->level >= LEVEL_REPORTS && !status->has.io) || !status->has.tls);
 }
 
 static void look_and_deliver(struct run *r, bool led)
@@ -153,14 +186,14 @@ static void look_and_deliver(struct run *r, bool led)
 	                                                     .status = status,
 	                                                     .programs = r->programs,
 	                                                     .drill_report = drill_in_words(status),
-	                                                     .test = r->test});
+	                                                     .test = r->test,
+	                                                     .lacks_warnings = lacks_warnings(status)});
 	/* The mail first: a program may hang. */
-	FOR_EACH_IN(channel, &due)
-		if (channel_is_mail(channel))
-			deliver(r, channel, status);
+	r->status = status;
+	r->report.told = addresses_send(&r->memory.state, &due, r->memory.now, send_mail, r);
 	FOR_EACH_IN(channel, &due)
 		if (!channel_is_mail(channel))
-			deliver(r, channel, status);
+			run_program(r, channel);
 }
 
 /* --- telling the leader --- */
@@ -216,6 +249,16 @@ static void look_locked(struct run *r)
 		r->result.waiting = MAX(r->result.waiting, channel->events.n);
 }
 
+/* Addresses are named only if the outcome is not that of all. */
+static const char *way_text(const struct run *r, const struct delivery *delivery)
+{
+	const char *text = delivery->way;
+
+	for (size_t i = 0; i < delivery->addresses.n && delivery->addresses.n < r->memory.state.mail.n; i++)
+		text = arena_printf(ctl_arena(), "%s%s %s", text, i ? "," : " to", delivery->addresses.at[i]);
+	return text;
+}
+
 static void print_result(const struct run *r)
 {
 	const bool others =
@@ -223,9 +266,9 @@ static void print_result(const struct run *r)
 
 	FOR_EACH_IN(one, &r->result.deliveries)
 		if (*one->failure)
-			fail("not sent by %s: %s", one->way, one->failure);
+			fail("not sent by %s: %s", way_text(r, one), one->failure);
 		else
-			printf("sent by %s: %s\n", one->way, one->subject);
+			printf("sent by %s: %s\n", way_text(r, one), one->subject);
 	if (r->test && !r->result.vote)
 		puts("this machine has no vote, and sends nothing");
 	else if (r->test && r->result.deliveries.n == 0)

@@ -11,6 +11,7 @@
 #define AGAIN_AFTER (50 * NSEC_MSEC)
 
 static const struct command_option option_after = {.name = "after", .has_value = true};
+static const struct command_option option_remind = {.name = "remind", .has_value = true};
 
 int notify_ask(struct ctl *c, const struct notify_order *in, struct notify_settings *out,
                struct admin_refusal *refusal)
@@ -55,6 +56,10 @@ static void print_settings(const struct notify_settings *cluster)
 	printf("%s\nafter:  %s if critical, %s for an error, %s for a warning\n",
 	       cluster->mail.n ? "" : " nobody; distcloud notify set ADDRESS sets that",
 	       time_format(after / 5, time[0]), time_format(after, time[1]), time_format(after * 3, time[2]));
+	if (cluster->remind_s > 0)
+		printf("remind: of open errors every %s\n", time_format(cluster->remind_s * NSEC_SEC, time[0]));
+	else if (cluster->has.remind_s)
+		puts("remind: off");
 }
 
 /* `change` may be NULL. */
@@ -84,13 +89,24 @@ static bool read_after(const struct ctl *c, nsec_t *out)
 	       *out <= NOTIFY_AFTER_MAX_S * NSEC_SEC;
 }
 
+/* 0: off. */
+static bool read_remind(const struct ctl *c, nsec_t *out)
+{
+	*out = 0;
+	return strcmp(ctl_value(c, &option_remind), "off") == 0 ||
+	       (time_parse(ctl_value(c, &option_remind), out) && *out >= NSEC_SEC && *out % NSEC_SEC == 0 &&
+	        *out <= NOTIFY_REMIND_MAX_S * NSEC_SEC);
+}
+
 static const char *check_set(const struct ctl *c)
 {
 	static char text[400];
-	nsec_t after;
+	nsec_t after, remind;
 
-	if (!c->arguments[0] && !ctl_has(c, &option_after))
+	if (!c->arguments[0] && !ctl_has(c, &option_after) && !ctl_has(c, &option_remind))
 		return "a mail address is missing";
+	if (ctl_has(c, &option_remind) && !read_remind(c, &remind))
+		return "--remind takes off, or whole seconds up to a week, such as 12h or 1d";
 	if (ctl_has(c, &option_after) && !read_after(c, &after))
 		return "--after takes whole seconds, up to a day, such as 90s or 10min";
 	for (char **address = c->arguments; *address; address++) {
@@ -108,8 +124,20 @@ static const char *check_set(const struct ctl *c)
 static enum ctl_exit ctl_notify_set(struct ctl *c, const char *first UNUSED)
 {
 	struct notify_order change = {.step = NOTIFY_STEP_SET};
-	nsec_t after;
+	struct notify_settings cluster;
+	struct admin_refusal refusal;
+	nsec_t after, remind;
 
+	if (ctl_has(c, &option_remind) && read_remind(c, &remind)) {
+		/* A leader of 0.4.0 would ignore it, and make the other changes. */
+		const int rc = notify_ask(c, NULL, &cluster, &refusal);
+
+		if (rc < 0)
+			return rc == -EREMOTEIO ? fail_with(CTL_FAILED, "%s", refusal.error) : CTL_FAILED;
+		if (!cluster.has.remind_s)
+			return fail_with(CTL_FAILED, NOTIFY_NO_REMINDERS);
+		FIELD_SET(&change, remind_s, remind / NSEC_SEC);
+	}
 	for (char **address = c->arguments; *address; address++)
 		LIST_APPEND(ctl_arena(), &change.mail, *address);
 	if (ctl_has(c, &option_after) && read_after(c, &after))
@@ -131,14 +159,16 @@ const struct command command_notify_set = {
 	.words = "notify set",
 	.operands = "ADDRESS...",
 	.summary = "mail these addresses when a problem begins or ends",
-	.help = "usage: distcloud notify set [--after TIME] [ADDRESS...]\n\n"
+	.help = "usage: distcloud notify set [--after TIME] [--remind TIME|off] [ADDRESS...]\n\n"
 		"Replaces the cluster's mail addresses, of which it may have 16. The voters' machines send\n"
 		"through their sendmail, and also run the programs in their /etc/distcloud/notify.d.\n"
 		"--after is how long an error has to last before it is told: 5min unless it is set. A\n"
-		"critical problem waits a fifth of that, and a warning three times as long.\n",
+		"critical problem waits a fifth of that, and a warning three times as long.\n"
+		"--remind is how often errors and critical problems that last are mailed again: 1d unless it\n"
+		"is set.\n",
 	.arguments_max = NOTIFY_ADDRESSES_MAX,
 	.takes_list = true,
-	.options = OPTIONS(&option_after),
+	.options = OPTIONS(&option_after, &option_remind),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = check_set,
 	.results = RESULT(notify_settings),

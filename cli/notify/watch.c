@@ -3,17 +3,13 @@
 
 #include "common/base/text.h"
 
-#include <stdlib.h>
-
 #define NO_LEADER "no-leader"
 #define NEVER (-1)
 #define QUIET_MINUTES 5
 #define QUIET_MINUTES_MAX 320
-#define FEWER_MINUTES 120
-#define FORGET_MINUTES (24 * 60)
 
 /* As hint-server/web/prometheus-rules.yml has them. */
-static int delay_minutes(const struct tracked_problem *problem)
+int watch_delay_minutes(const struct tracked_problem *problem)
 {
 	static const struct {
 		const char *code;
@@ -39,49 +35,37 @@ static int delay_minutes(const struct tracked_problem *problem)
 }
 
 /* What has flapped before has to stay away four times as long each time. */
-static int64_t quiet_minutes(const struct tracked_problem *problem)
+int64_t watch_quiet_minutes(int64_t flaps)
 {
 	int64_t minutes = QUIET_MINUTES;
 
-	for (int64_t n = problem->ends; n > 0 && minutes < QUIET_MINUTES_MAX; n--)
+	for (int64_t n = flaps; n > 0 && minutes < QUIET_MINUTES_MAX; n--)
 		minutes *= 4;
 	return minutes;
 }
 
 /* --- what is there now --- */
 
-static const char *escaped(const char *text)
+const char *watch_escaped(const char *text)
 {
 	const size_t size = TEXT_ESCAPED_BYTES(strlen(text));
 
 	return text_escape(arena_alloc(ctl_arena(), size), size, text);
 }
 
-/* The status names the first of its kind, and counts the others only in words: " and 2 more". */
-static int64_t count_more(const char *text)
-{
-	for (char *end; (text = strstr(text, " and ")); text++) {
-		const long n = strtol(text + strlen(" and "), &end, 10);
-
-		if (n > 0 && strncmp(end, " more", strlen(" more")) == 0)
-			return n;
-	}
-	return 0;
-}
-
 /* A server is known by its id, since its description changes with what the leader knows of it. */
 static void add_found(struct tracked_problem_list *found, const struct status_problem *p, const char *code)
 {
-	struct tracked_problem o = {.code = escaped(code),
+	struct tracked_problem o = {.code = watch_escaped(code),
 	                            .severity = p->severity,
-	                            .culprit = escaped(p->culprit),
-	                            .text = escaped(p->text),
-	                            .remedy = escaped(p->remedy),
-	                            .more = count_more(p->text)};
+	                            .culprit = watch_escaped(p->culprit),
+	                            .text = watch_escaped(p->text),
+	                            .remedy = watch_escaped(p->remedy),
+	                            .more = growth_size(p)};
 
 	o.key = p->server ? arena_printf(ctl_arena(), "%s #%" PRIu32, o.code, p->server)
 	                  : arena_printf(ctl_arena(), "%s %s", o.code, o.culprit);
-	if (delay_minutes(&o) != NEVER && !MAP_FIND(found, o.key))
+	if (watch_delay_minutes(&o) != NEVER && !MAP_FIND(found, o.key))
 		*LIST_NEW(ctl_arena(), found, 0) = o;
 }
 
@@ -151,7 +135,8 @@ struct notify_event *watch_event(const struct tracked_problem *p, enum event_kin
 	                         .code = p->code,
 	                         .text = p->text,
 	                         .began_ms = p->began_ms,
-	                         .ended_ms = p->ended_ms};
+	                         .ended_ms = p->ended_ms,
+	                         .size = p->more};
 
 	FIELD_SET(&e, severity, severity_name(p->severity));
 	FIELD_SET(&e, culprit, p->culprit);
@@ -172,53 +157,37 @@ static bool has_successor(const struct tracked_problem_list *problems, const str
 	return false;
 }
 
-/* It may be among the "2 more" of another. */
-static bool may_be_hidden(const struct tracked_problem_list *found, const struct tracked_problem *problem)
+static void tell_begin(struct tracked_problem *problem, int64_t after, int64_t now,
+                       struct notify_event_list *events)
 {
-	FOR_EACH_IN(other, found)
-		if (strcmp(other->code, problem->code) == 0 && other->more > 0)
-			return true;
-	return false;
-}
+	struct notify_event *e = watch_event(problem, EVENT_BEGAN, after);
 
-/* Once some have been well for a while, the next that joins is news again. */
-static void judge_shrinking(struct tracked_problem *problem, int64_t now, int64_t minute)
-{
-	if (!problem->there || problem->more >= problem->most) {
-		FIELD_CLEAR(problem, shrunk);
-		return;
-	}
-	if (!problem->has.shrunk)
-		FIELD_SET(problem, shrunk, now);
-	if (now - problem->shrunk >= FEWER_MINUTES * minute)
-		FIELD_SET(problem, most, problem->more);
-}
-
-/* One that fails for good must not hide that others have joined it. */
-static void judge_growth(struct tracked_problem *problem, int64_t now, int64_t minute,
-                         struct notify_event_list *events)
-{
-	judge_shrinking(problem, now, minute);
-	if (!problem->open || !problem->there || problem->more <= problem->most) {
-		FIELD_CLEAR(problem, grown);
-		return;
-	}
-	if (!problem->has.grown)
-		FIELD_SET(problem, grown, now);
-	if (now - problem->grown < delay_minutes(problem) * minute)
-		return;
-	LIST_APPEND(ctl_arena(), events, watch_event(problem, EVENT_BEGAN, problem->grown));
+	FIELD_SET(e, earliest, problem->earliest);
+	LIST_APPEND(ctl_arena(), events, e);
+	problem->open = true;
+	problem->told = now;
 	FIELD_SET(problem, most, problem->more);
 	FIELD_CLEAR(problem, grown);
 }
 
-static void judge_begin(struct tracked_problem *problem, int64_t minute, struct notify_event_list *events)
+/* One that fails for good must not hide that others have joined it. */
+static void judge_begin(struct tracked_problem *problem, const struct look *look, int64_t minute,
+                        struct notify_event_list *events)
 {
-	if (problem->open || !problem->there || problem->present < delay_minutes(problem) * minute)
-		return;
-	problem->open = true;
-	FIELD_SET(problem, most, problem->more);
-	LIST_APPEND(ctl_arena(), events, watch_event(problem, EVENT_BEGAN, problem->since));
+	if (look->status && !problem->hidden && growth_is_due(problem, look->now, minute))
+		tell_begin(problem, problem->grown, look->now, events);
+	if (!problem->open && problem->there && problem->present >= watch_delay_minutes(problem) * minute)
+		tell_begin(problem, problem->since, look->now, events);
+	if (look->status && problem->open && !problem->has.grown)
+		problem->earliest = look->now;
+}
+
+/* When the status names a hidden one again, it has grown if it is larger than the one that was named last. */
+static void follow_named(struct tracked_problem *hidden, const struct tracked_problem_list *problems)
+{
+	FOR_EACH_IN(named, problems)
+		if (named->open && named->there && !named->hidden && strcmp(named->code, hidden->code) == 0)
+			hidden->most = MIN(hidden->most, named->most);
 }
 
 /* True if it is to be forgotten. */
@@ -228,7 +197,7 @@ static bool judge_end(const struct tracked_problem_list *problems, struct tracke
 	const int64_t absent = problem->there ? 0 : problem->absent;
 
 	if (problem->open) {
-		if (absent < quiet_minutes(problem) * minute || has_successor(problems, problem))
+		if (absent < watch_quiet_minutes(problem->ends) * minute || has_successor(problems, problem))
 			return false;
 		LIST_APPEND(ctl_arena(), events, watch_event(problem, EVENT_ENDED, problem->seen));
 		FIELD_CLEAR(problem, open);
@@ -243,6 +212,8 @@ static void take_description(struct tracked_problem_list *problems, const struct
 {
 	struct tracked_problem *p = MAP_FIND(problems, now->key);
 
+	if (p && p->open)
+		growth_adopt(p);
 	p = p ? p : LIST_NEW(ctl_arena(), problems, .key = now->key);
 	p->code = now->code;
 	FIELD_SET(p, severity, now->severity);
@@ -252,26 +223,39 @@ static void take_description(struct tracked_problem_list *problems, const struct
 	p->more = now->more;
 }
 
-/* Without a leader nothing is known of the other problems, so their time stands still. */
-void watch_problems(struct tracked_problem_list *problems, const struct look *look, int64_t elapsed,
-                    int64_t minute, struct notify_event_list *events)
+/* Without a leader nothing is known of the other problems, so their time stands still. So does that of an open
+ * one which the status may hide. */
+void watch_problems(struct notify_state *state, const struct look *look, int64_t elapsed,
+                    struct notify_event_list *events)
 {
 	const struct tracked_problem_list found = find_problems(look);
-	struct tracked_problem_list kept = {0};
+	const int64_t minute = notify_minute(state);
+	struct tracked_problem_list *problems = &state->problems, kept = {0};
 
 	FOR_EACH_IN(problem, &found)
 		take_description(problems, problem);
 	FOR_EACH_IN(problem, problems) {
-		if (MAP_FIND(&found, problem->key))
+		const bool listed = MAP_FIND(&found, problem->key) != NULL;
+
+		if (look->status || listed)
+			problem->hidden = !listed && problem->open && hidden_is_possible(problem, look);
+		if (look->status && listed)
+			hidden_note_seen(problem, look->status);
+		if (listed && !problem->has.since)
+			problem->earliest = state->watched;
+		if (listed)
 			note_there(problem, look, elapsed);
-		else if (look->status && !(problem->open && may_be_hidden(&found, problem)))
+		else if (look->status && !problem->hidden)
 			note_gone(problem, look, elapsed);
-		if (look->status)
-			judge_growth(problem, look->now, minute, events);
-		judge_begin(problem, minute, events);
+		judge_begin(problem, look, minute, events);
 	}
-	FOR_EACH_IN(problem, problems)
-		if (!judge_end(problems, problem, minute, events))
+	FOR_EACH_IN(problem, problems) {
+		if (problem->hidden)
+			follow_named(problem, problems);
+		if (problem->hidden || !judge_end(problems, problem, minute, events))
 			LIST_APPEND(ctl_arena(), &kept, problem);
+	}
 	*problems = kept;
+	if (look->status)
+		state->watched = look->now;
 }

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#define MARK_KEPT_MS (86400 * 1000)
+#define MARK_KEPT_MS (INT64_C(30) * 86400 * 1000) /* a voter that was off for so long repeats no mail */
 #define FAILURE_BYTES 200
 
 /* One from the future is from a clock that was ahead. It must not keep anybody from mailing. */
@@ -17,6 +17,11 @@ static bool mark_counts(struct hint *h, const struct named_number *mark)
 	const int64_t age = notify_now_ms(h) - (int64_t)mark->value;
 
 	return age >= 0 && age < MARK_KEPT_MS;
+}
+
+static bool has_reminders(const struct hint *h)
+{
+	return catalog_level(h->catalog) >= LEVEL_REMINDERS;
 }
 
 /* --- the steps --- */
@@ -30,6 +35,10 @@ static bool step_set(struct admin_call *call, struct notify_record *state, const
 			return admin_reject(call, STATUS_INVALID, "one of these is no mail address");
 	if (in->has.after_s && (in->after_s < 1 || in->after_s > NOTIFY_AFTER_MAX_S))
 		return admin_reject(call, STATUS_INVALID, "the delay is from a second to a day");
+	if (in->has.remind_s && !has_reminders(call->ctx))
+		return admin_reject(call, STATUS_INVALID, NOTIFY_NO_REMINDERS);
+	if (in->remind_s < 0 || in->remind_s > NOTIFY_REMIND_MAX_S)
+		return admin_reject(call, STATUS_INVALID, "the time between reminders is up to a week");
 	if (in->has.mail && state->mail.n == 0)
 		FIELD_CLEAR(state, voters); /* they had no reason to report */
 	if (in->has.mail && (!state->has.mail || !texts_equal(&in->mail, &state->mail))) {
@@ -38,6 +47,8 @@ static bool step_set(struct admin_call *call, struct notify_record *state, const
 	}
 	if (in->has.after_s)
 		state->after_s = in->after_s;
+	if (in->has.remind_s)
+		FIELD_SET(state, remind_s, in->remind_s);
 	return true;
 }
 
@@ -137,6 +148,8 @@ bool notify_run(struct admin_call *call, const struct notify_order *in, struct n
 		return false;
 	out->mail = state.mail;
 	out->after_s = state.after_s ? state.after_s : NOTIFY_AFTER_DEFAULT_S;
+	if (has_reminders(h))
+		FIELD_SET(out, remind_s, state.has.remind_s ? state.remind_s : NOTIFY_REMIND_DEFAULT_S);
 	list_voters(h, call->arena, &state, &out->voters);
 	FOR_EACH_IN(mark, &state.told)
 		if (mark_counts(h, mark))

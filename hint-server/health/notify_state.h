@@ -14,6 +14,7 @@ SCHEMA(voter_report, VOTER_REPORT_FIELDS);
 
 #define NOTIFY_RECORD_FIELDS(X) \
 	X(TEXTS, mail, OPTIONAL) X(SIGNED, after_s, OPTIONAL) /* the delay of errors */ \
+	X(SIGNED, remind_s, OPTIONAL) /* 0: off; missing: the default */ \
 	X(SIGNED, test_id, JSON_KEY("test.id"), OPTIONAL) X(SIGNED, test_ms, JSON_KEY("test.ms"), OPTIONAL) \
 	X(MAP(named_number), told, OPTIONAL, ISOLATED) /* the marks of mailed events, with their times */ \
 	X(MAP(voter_report), voters, OPTIONAL)

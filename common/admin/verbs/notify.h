@@ -3,6 +3,10 @@
 
 #include "common/admin/verb.h"
 
+#define NOTIFY_REMIND_DEFAULT_S 86400
+#define NOTIFY_REMIND_MAX_S (7 * 86400)
+#define NOTIFY_NO_REMINDERS "there are no reminders until the upgrade is finished: see distcloud upgrade"
+
 /* clang-format off */
 #define NOTIFY_STEPS(X) X(NOTIFY_STEP_SET, "set") X(NOTIFY_STEP_TEST, "test") X(NOTIFY_STEP_REPORT, "report")
 SCHEMA_ENUM(notify_step, NOTIFY_STEP_NONE, NOTIFY_STEPS);
@@ -11,6 +15,7 @@ SCHEMA_ENUM(notify_step, NOTIFY_STEP_NONE, NOTIFY_STEPS);
 #define NOTIFY_ORDER_FIELDS(X) \
 	X(ENUM(notify_step), step, OPTIONAL, STRICT) \
 	X(TEXTS, mail, OPTIONAL, STRICT) X(SIGNED, after_s, OPTIONAL, STRICT) /* to set */ \
+	X(SIGNED, remind_s, OPTIONAL, STRICT) /* likewise; 0: off */ \
 	X(SIGNED, id, OPTIONAL) /* of the test, or of the hint server whose machine reports */ \
 	X(TEXT, failure, OPTIONAL) X(TEXTS, told, OPTIONAL) /* the marks of the events that it has mailed */
 SCHEMA(notify_order, NOTIFY_ORDER_FIELDS);
@@ -22,6 +27,8 @@ SCHEMA(notify_voter, NOTIFY_VOTER_FIELDS);
 
 #define NOTIFY_SETTINGS_FIELDS(X) \
 	X(TEXTS, mail, DOC("the addresses")) X(SIGNED, after_s) X(LIST(notify_voter), voters) \
+	X(SIGNED, remind_s, OPTIONAL, \
+	  DOC("between mails of an open error, from level 29 on; 0 if that is off")) \
 	X(MAP(named_number), told, INTERNAL) /* the marks of mailed events, with their ages in ms */ \
 	X(SIGNED, test, OPTIONAL, INTERNAL)  /* the id of a recent one */
 SCHEMA(notify_settings, NOTIFY_SETTINGS_FIELDS);

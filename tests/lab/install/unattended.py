@@ -85,7 +85,8 @@ def disk_dies(reader, boxes, first, second, third):
     expect(f"distcloud disk replace {dying}" in mail.get_content() and mail["To"] == ADDRESS and mail["From"], str(mail))
     (mail,) = arrives(boxes, f"warning: {down} is dead, and its data has been rebuilt on the other disks of kanazawa\n    since")
     first.soon_says("distcloud status", "health:   healthy", f"{down} is dead")
-    arrives(boxes, f"ended: {down} is down\n")
+    first.run(f"distcloud server forget --yes {dying}")
+    arrives(boxes, f"ended: {down} is down")
 
     written = len(guest.written)
     wait_for("the guest to write on", lambda: len(guest.written) > written, 120)

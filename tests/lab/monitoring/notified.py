@@ -4,9 +4,9 @@ install/unattended.py has the real ones.
 
 usage: notified.py BINDIR DIRECTORY [PART]
 
-Without PART:  a server dies and returns: one mail each, and a program's input; a sendmail that fails
+Without PART:  a server dies and returns: one mail each, and a program's input; a refused address; a reboot; a sendmail that fails
 PART instead:  page     docs/how-to/get-notified.md, with the webhook; bad addresses and programs; a member; a drill; leave
-               faults   a site that is cut off and reboots; a hostile file name; a removed voter that boots
+               faults   a site that is cut off and reboots; a dead disk whose site dies; reminders; a hostile file name; a removed voter that boots
 """
 
 import email
@@ -26,8 +26,9 @@ from cluster import wait_for
 
 SENDMAIL = """#!/bin/sh
 [ ! -e /run/no-mail ] || { echo "the relay is away" >&2; exit 75; }
+[ ! -e "/run/refuse-$3" ] || { echo "no such user" >&2; exit 67; }
 echo "$*" >/run/arguments
-{ cat; printf '\\0'; } >>/run/mails
+{ cat; printf '\\0'; } >>"/run/mails$([ "$3" != root ] || echo -root)"
 """
 HOOK = """
 import http.server
@@ -59,7 +60,7 @@ def begin(cities):
     hosts = reader.cluster()
     for host in hosts:
         host.write("/usr/local/sbin/sendmail", SENDMAIL, 0o755)
-        host.run(": >/run/mails")
+        host.run(": >/run/mails; : >/run/mails-root")
     return reader, hosts
 
 
@@ -67,10 +68,10 @@ def look(hosts, timeout="3s"):
     return [host.json(f"--timeout {timeout} notify run") for host in hosts]
 
 
-def mails(host, words):
+def mails(host, words, box="mails"):
     """Those with a line that begins so."""
     found = [email.message_from_bytes(text.encode(), policy=email.policy.default)
-             for text in host.run("cat /run/mails").split("\0")[:-1]]
+             for text in host.run(f"cat /run/{box}").split("\0")[:-1]]
     return [mail for mail in found if f"\n{words}" in f"\n{mail.get_content()}"]
 
 
@@ -110,13 +111,16 @@ def daily(cities):
     third.run("distcloud notify set --after 1s ops@example.org root")
     look(hosts, PATIENT)
     third.stop("core", "KILL")
-    # A voter that sees a problem only after the first one's mail takes it for a new one.
-    for host in (third, second):
-        wait_for(f"{host.name} to see it", lambda: look([host], PATIENT) and
-                 down in host.run("cat /run/distcloud-notify/*.json"), 120, 0.1)
-    mail = until_mailed(hosts, first, f"error: {down}", PATIENT)
-    expect(mail["To"] == "ops@example.org, root" and "distcloud disk replace 31" in mail.get_content(), str(mail))
-    first.says("cat /run/arguments", "-i -- ops@example.org root")
+    first.run("touch /run/refuse-root")
+    mail = until_mailed([first], first, f"error: {down}", PATIENT)
+    first.says("cat /run/arguments", "-i -- ops@example.org")
+    third.says("distcloud notify show", "fails: mail to root fails: sendmail has ended with 67")
+    first.run("rm /run/refuse-root")
+    (late,) = wait_for("root's mail", lambda: look([first], PATIENT) and mails(first, f"error: {down}", "mails-root"), 60, 0.1)
+    expect("root" not in late["To"] and not late.defects, str(late))
+    # The others see the problem only after that mail, and one of them after a reboot.
+    third.run("rm -r /run/distcloud-notify")
+    expect(mail["To"] == "ops@example.org" and "distcloud disk replace 31" in mail.get_content(), str(mail))
     until_settled(hosts, down, is_open=True)
 
     first.run("touch /run/no-mail")
@@ -163,6 +167,8 @@ def page(cities):
     first.says("distcloud notify test", "no addresses", well=NO)
     for address in ("|/bin/sh", "/etc/passwd", "a@b\nBcc: c@d", "a@b,|c", "-oQ/tmp"):
         first.says(f"distcloud notify set -- {shlex.quote(address)}", "is no mail address", well=USAGE)
+    for time in ("never", "0s", "8d", "1500ms"):
+        first.says(f"distcloud notify set --remind {time}", "--remind takes off", well=USAGE)
     second.write("/run/hook.py", HOOK)
     second.run("/usr/bin/python3 /run/hook.py >/dev/null 2>&1 & until [ -e /run/posted ]; do kill -0 $!; sleep 0.05; done; "
                "ln -sT /usr/local/share/distcloud /usr/share/distcloud || true")
@@ -203,6 +209,29 @@ def cut_off(hosts):
     first.healthy(9)
 
 
+def worse(hosts):
+    """A dead disk has not ended when its site dies, and is mailed again while it lasts."""
+    first, _, third = hosts
+    down = "core server 31 on st3 is down"
+    first.run(": >/run/mails")
+    third.stop("core", "KILL")
+    until_mailed([first], first, f"error: {down}", PATIENT)
+    first.says("distcloud notify set --remind 3s", "remind: of open errors every 3s")
+    mail = until_mailed([first], first, "    it still lasts", PATIENT)
+    expect(down in mail["Subject"] and mail["Subject"].endswith("(reminder)"), str(mail))
+    third.firewall(f"ip saddr != {{ {third.address}, 127.0.0.0/8 }} drop")
+    # A reminder of the site comes later than the disk's end would.
+    wait_for("a reminder of the site", lambda: look([first]) and any(
+        "site nara is down" in mail["Subject"] and f"{down} (as last seen)" in mail.get_content()
+        for mail in mails(first, "    it still lasts")), 120, 0.1)
+    expect(not mails(first, f"ended: {down}"), "the disk has ended with its site")
+    first.says("distcloud notify set --remind off", "remind: off")
+    third.firewall()
+    third.run(START.format("core"))
+    until_mailed([first], first, f"ended: {down}")
+    first.healthy(9)
+
+
 def hostile_name(hosts):
     first, second, third = hosts
     name = "x\nBcc: eve@example.org\n\n.\n$(touch ran)\x1b[2J 広島"
@@ -239,6 +268,7 @@ def faults(cities):
     hosts[0].run("distcloud notify set --after 2s ops@example.org")
     look(hosts)
     cut_off(hosts)
+    worse(hosts)
     hostile_name(hosts)
     removed_voter(hosts)
 

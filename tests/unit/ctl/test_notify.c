@@ -15,14 +15,23 @@ static struct world {
 	int64_t now;
 	struct voter {
 		char *state; /* as its file has it */
-		bool stopped, cut_off, mail_fails, reports_failure;
+		bool stopped, cut_off, mail_fails;
+		char failure[200]; /* as it has reported */
+		int64_t off_ms;    /* its clock has stood still for so long */
 	} voter[VOTERS];
 	json_t *told; /* {mark: time} */
 	struct program_list programs;
 	struct drill_report drill;
 	struct problem problem[64];
 	unsigned problems;
-	bool by_drill, test;
+	bool by_drill, test, lacks_warnings;
+	bool with_servers;   /* three sites, with the servers 11, 18, 19, 21 and so on */
+	bool down[40], drained[40], mute[40];
+	uint64_t bad_ino;    /* core server 11 has a bad page of that file */
+	int64_t remind_s;
+	const char *second;  /* another address */
+	bool second_refused;
+	char sent_second[1 << 12];
 	char sent[1 << 16]; /* "minute:voter event code, ...;" for each mail */
 	unsigned mails, program_runs;
 	struct notify_message last;
@@ -55,6 +64,9 @@ static struct notify_settings *leaders_answer(void)
 	json_t *at;
 
 	o->after_s = 300;
+	o->remind_s = w.remind_s;
+	if (w.second)
+		LIST_APPEND(ctl_arena(), &o->mail, w.second);
 	LIST_APPEND(ctl_arena(), &o->mail, "ops@example.org");
 	LIST_APPEND(ctl_arena(), &o->mail, "|/bin/sh");
 	json_object_foreach(w.told, mark, at)
@@ -62,7 +74,7 @@ static struct notify_settings *leaders_answer(void)
 		         .value = (uint64_t)(w.now - json_integer_value(at)));
 	for (unsigned i = 0; i < VOTERS; i++)
 		LIST_NEW(ctl_arena(), &o->voters, .id = i + 1, .heard = !w.voter[i].cut_off, .has.age_ms = true,
-		         .failure = w.voter[i].reports_failure ? "no" : "");
+		         .failure = w.voter[i].failure);
 	return o;
 }
 
@@ -74,37 +86,87 @@ static struct notify_state state_of(unsigned i)
 	return state;
 }
 
+static void add_servers(struct cluster_status *status)
+{
+	static const char *const sites[] = {"", "hiroshima", "kanazawa", "nara"}, *const hosts[] = {"", "st1",
+	                                                                                            "st2",
+	                                                                                            "st3"};
+
+	for (server_id_t id = 11; id < 40; id++) {
+		const enum server_kind kind = id % 10 == 1   ? SERVER_CORE
+		                              : id % 10 == 8 ? SERVER_HINT
+		                                             : SERVER_ACCESS;
+		struct status_server *s;
+
+		if (id % 10 != 1 && id % 10 < 8)
+			continue;
+		s = status_add_server(status);
+		s->id = id;
+		s->kind = kind;
+		s->site = sites[id / 10];
+		s->host = hosts[id / 10];
+		s->state = w.drained[id] ? SERVER_DRAINED : w.down[id] ? SERVER_ENDED : SERVER_UP;
+		s->has.up_seconds = !w.down[id] && !w.mute[id];
+		if (w.down[id] && !w.drained[id])
+			problem_add(status, &(struct problem){kind == SERVER_CORE   ? PROBLEM_CORE_DOWN
+			                                      : kind == SERVER_HINT ? PROBLEM_HINT_DOWN
+			                                                            : PROBLEM_ACCESS_DOWN,
+			                                      .server = id});
+	}
+	if (w.bad_ino)
+		LIST_NEW(ctl_arena(), &status->bad_pages, .server = 11, .at.ino = w.bad_ino);
+}
+
 static struct cluster_status *leaders_status(void)
 {
 	struct cluster_status *status = status_new(ctl_arena());
 
 	problems_begin(status);
-	for (unsigned i = 0; i < w.problems; i++)
+	for (unsigned i = 0; i < w.problems && !w.with_servers; i++)
 		LIST_APPEND(ctl_arena(), &status->checks, problem_check(status, &w.problem[i]));
+	if (w.with_servers) {
+		add_servers(status);
+		for (unsigned i = 0; i < w.problems; i++)
+			problem_add(status, &w.problem[i]);
+		problems_merge(status);
+	}
 	FOR_EACH_IN(p, &status->checks)
 		p->drill = w.by_drill;
 	status->drill.last = w.drill;
 	return status;
 }
 
-static void note_mail(unsigned i, const struct notify_state *state, const struct channel *channel)
-{
-	const struct notify_message message =
-		message_make("demo", "st", &channel->events, &state->problems, leaders_status());
-	const struct text_list marks = channel_marks(channel);
+struct sender {
+	unsigned voter;
+	const struct notify_state *state;
+};
 
+static const char *note_mail(void *ctx, const char *address, const struct notify_event_list *events)
+{
+	const struct sender *from = ctx;
+	const struct notify_message message =
+		message_make("demo", "st", events, &from->state->problems, leaders_status());
+	const bool second = w.second && strcmp(address, w.second) == 0;
+	char *sent = second ? w.sent_second : w.sent;
+
+	if (w.voter[from->voter].mail_fails || (second && w.second_refused))
+		return "no";
 	arena_free(&w.arena);
 	CHECK(FROM_JSON(notify_message, &w.arena, arena_take_json(&w.arena, TO_JSON(notify_message, &message)),
 	                &w.last));
-	snprintf(w.sent + strlen(w.sent), 32, "%g:%u", (double)w.now / MINUTE, i + 1);
+	snprintf(sent + strlen(sent), 32, "%g:%u", (double)w.now / MINUTE, from->voter + 1);
 	FOR_EACH_IN(one, &w.last.events)
-		snprintf(w.sent + strlen(w.sent), 64, "%s %s %s", one != w.last.events.at[0] ? "," : "",
-		         event_kind_name(one->event), one->code);
-	snprintf(w.sent + strlen(w.sent), 2, ";");
-	FOR_EACH_IN(mark, &marks)
-		if (!w.voter[i].cut_off)
-			json_object_set_new(w.told, mark, json_integer(w.now));
-	w.mails++;
+		snprintf(sent + strlen(sent), 64, "%s %s %s", one != w.last.events.at[0] ? "," : "",
+		         one->reminder ? "still" : event_kind_name(one->event), one->code);
+	snprintf(sent + strlen(sent), 2, ";");
+	w.mails += !second;
+	return NULL;
+}
+
+static void save(unsigned i, const struct notify_state *state)
+{
+	mem_free(w.voter[i].state);
+	w.voter[i].state = mem_printf("%s", TO_JSON_TEXT(notify_state, ctl_arena(), state, 0));
 }
 
 static void look(unsigned i)
@@ -113,24 +175,40 @@ static void look(unsigned i)
 	struct voter *v = &w.voter[i];
 	const struct notify_settings *cluster = v->cut_off ? NULL : leaders_answer();
 	const struct cluster_status *status = v->cut_off ? NULL : leaders_status();
+	const int64_t now = w.now - v->off_ms;
 	struct notify_state state = state_of(i);
 	struct channel_list due;
+	struct text_list marks;
 
 	notify_take_settings(&state, cluster);
-	due = notify_decide(&state, &(struct look){w.now, w.now + 1000, i + 1, "st", cluster, status,
-	                                           w.programs, "report\n", w.test});
+	due = notify_decide(&state, &(struct look){now, w.now + 1000, i + 1, "st", cluster, status, w.programs,
+	                                           "report\n", w.test, w.lacks_warnings});
+	marks = addresses_send(&state, &due, now, note_mail, &(struct sender){i, &state});
+	FOR_EACH_IN(mark, &marks)
+		if (!v->cut_off)
+			json_object_set_new(w.told, mark, json_integer(w.now));
 	FOR_EACH_IN(channel, &due) {
-		const bool is_mail = channel_is_mail(channel);
-
-		if (is_mail && !v->mail_fails)
-			note_mail(i, &state, channel);
-		if (is_mail)
-			v->reports_failure = v->mail_fails;
-		w.program_runs += !is_mail;
-		channel_done(channel, w.now, notify_minute(&state), is_mail && v->mail_fails ? "no" : NULL);
+		w.program_runs += !channel_is_mail(channel);
+		if (!channel_is_mail(channel))
+			channel_done(channel, now, notify_minute(&state), NULL);
 	}
-	mem_free(v->state);
-	v->state = mem_printf("%s", TO_JSON_TEXT(notify_state, ctl_arena(), &state, 0));
+	v->failure[0] = '\0';
+	FOR_EACH_IN(channel, &state.channels)
+		if (*channel->failure)
+			snprintf(v->failure, sizeof(v->failure), "%s", channel->failure);
+	save(i, &state);
+}
+
+/* It was stopped, and its clock goes on from its last look. */
+static void boot(unsigned i)
+{
+	CTL_ARENA_SCOPE;
+	struct notify_state state = state_of(i);
+
+	notify_note_boot(&state);
+	w.voter[i].off_ms = w.now - state.clock;
+	w.voter[i].stopped = false;
+	save(i, &state);
 }
 
 /* The last in turn looks first, which is the worst order. */
@@ -238,22 +316,116 @@ Test(notify, without_a_leader_the_vote_that_was_heard_last_counts)
 	cr_assert_not(notify_take_vote(&state, NULL, 1, true));
 }
 
-Test(notify, a_second_failure_behind_the_first_is_told_once)
+Test(notify, a_second_failure_behind_the_first_is_told_and_its_flapping_is_no_flood)
 {
-	HAVE(SCHEDULE_FAILED, .name = "/a and b", .detail = "no");
+	HAVE(SCHEDULE_FAILED, .name = "/a and 7 more", .detail = "no");
 	pass(60);
-	for (unsigned i = 0; i < 3; i++) {
+	for (unsigned i = 0; i < 9; i++) {
 		w.problem[0].more = 1;
 		pass(30);
 		w.problem[0].more = 0;
 		pass(30);
 	}
-	cr_assert_str_eq(w.sent, "15:1 began schedule-failed;75:1 began schedule-failed;");
-	cr_assert(strstr(w.last.subject, "/a and b and 1 more has failed"));
+	cr_assert_str_eq(w.sent, "15:1 began schedule-failed;75:1 began schedule-failed;"
+	                         "135:1 began schedule-failed;195:1 began schedule-failed;");
+	cr_assert(strstr(w.last.subject, "/a and 7 more and 1 more has failed"));
 	pass(120);
 	w.problem[0].more = 1;
 	pass(30);
-	cr_assert_eq(w.mails, 3, "one that fails hours later is told too: %s", w.sent);
+	cr_assert_eq(w.mails, 5, "one that fails hours later is told too: %s", w.sent);
+}
+
+static void begin_anew(void)
+{
+	end();
+	begin();
+}
+
+Test(notify, every_problem_that_counts_things_is_told_when_they_become_more)
+{
+	/* As it begins, after a change that is no news, and after one that is. */
+	static const struct problem sizes[][3] = {
+#define BY_N(name, a, b, c) \
+	{ \
+		{PROBLEM_##name, .site = "dc2", .other = "7", .n = a}, \
+			{PROBLEM_##name, .site = "dc2", .other = "7", .n = b}, \
+		{ \
+			PROBLEM_##name, .site = "dc2", .other = "7", .n = c \
+		} \
+	}
+#define BY_DETAIL(name, a, b, c) \
+	{ \
+		{PROBLEM_##name, .detail = a}, {PROBLEM_##name, .n = 9, .detail = b}, \
+		{ \
+			PROBLEM_##name, .detail = c \
+		} \
+	}
+		BY_N(FILES_LOST, 1, 1, 2),
+		BY_N(FILES_DAMAGED, 20, 20, 21),
+		BY_N(HOME_AWAY, 2, 2, 3),
+		BY_N(HOME_LOST, 2, 2, 3),
+		BY_N(ALONE_SITE_DOWN, 2, 2, 3),
+		BY_N(ALONE_OTHER_DOWN, 1, 9, 10),
+		BY_N(ALONE, 1, 9, 10),
+		BY_N(BLOCKS_STALE, 16, 99, 100),
+		BY_N(FILES_STALE, 1, 9, 500),
+		BY_N(FILES_UNCLEAN, 1, 9, 10),
+		BY_N(FILES_GROWING, 1, 9, 10),
+		BY_N(FILES_CROWDED, 1, 9, 10),
+		BY_DETAIL(ACCESS_CRASHED, "1", "1", "2"),
+		BY_DETAIL(BUFFER_DAMAGED, "1", "1", "2"),
+		BY_DETAIL(SITES_DOWN, "a, b", "a, b", "a, b, c"),
+		BY_DETAIL(CLOCK_SKEW, "server 11 (6 s ahead)", "server 11 (9 s ahead)",
+	                  "servers 11 (6 s ahead), 21 (7 s behind)"),
+		{{PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm"},
+	         {PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm", .detail = "x"},
+	         {PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm", .more = 1}},
+	};
+
+	for (unsigned k = 0; k < ARRAY_LEN(sizes); k++, begin_anew()) {
+		w.voter[1].stopped = w.voter[2].stopped = true;
+		w.problems = 1;
+		for (unsigned step = 0; step < 3; step++) {
+			w.problem[0] = sizes[k][step];
+			pass(30);
+			cr_assert_eq(w.mails, 1 + step / 2, "row %u, step %u: %s", k, step, w.sent);
+		}
+	}
+}
+
+Test(notify, growth_is_told_whichever_culprit_the_status_names)
+{
+	static const struct {
+		const char *name;
+		unsigned more;
+	} nights[] = {{"/b", 0}, {"/a", 3}, {"/b", 1}, {"/a", 2}};
+
+	HAVE(GUEST_BACKUP_FAILED, .detail = "no");
+	for (unsigned i = 0; i < ARRAY_LEN(nights); i++) {
+		w.problem[0].name = nights[i].name;
+		w.problem[0].more = nights[i].more;
+		pass(60);
+		cr_assert_eq(w.mails, i + 1, "%s", w.sent);
+	}
+	cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+}
+
+Test(notify, the_state_of_an_earlier_release_has_not_grown)
+{
+	static const char released[] =
+		"{\"mail\": [\"ops@example.org\"], \"ways\": {\"/mail\": {\"events\": {}}}, "
+		"\"problems\": {\"files-lost \": {\"code\": \"files-lost\", "
+		"\"text\": \"5 files lost all\", \"severity\": \"critical\", \"since\": 0, "
+		"\"more\": 0, \"most\": 0, \"open\": true, \"there\": true}}}";
+
+	w.voter[1].stopped = w.voter[2].stopped = true;
+	mem_free(w.voter[0].state);
+	w.voter[0].state = mem_printf("%s", released);
+	HAVE(FILES_LOST, .n = 5, .detail = "all");
+	pass(30);
+	w.problem[0].n = 6;
+	pass(30);
+	cr_assert_str_eq(w.sent, "31:1 began files-lost;");
 }
 
 Test(notify, a_problem_that_another_one_hides_has_not_ended)
@@ -359,14 +531,13 @@ Test(notify, fifty_problems_in_an_hour_are_few_mails_and_none_is_left_out)
 Test(notify, a_name_stays_text)
 {
 	static char name[4000] = "/a\r\nBcc: x@y\n\n.\n\033[2J\xff=?UTF-8?Q?x?=";
-	const struct text_list to = {.at = (const char *[]){"root", NULL}, .n = 1};
 	const char *mail, *body;
 
 	while (strlen(name) < 3000)
 		memcpy(name + strlen(name), "\xe5\xba\x83", 4);
 	HAVE(PAGES_LOST, .name = name);
 	pass(2);
-	mail = message_mail(&w.last, &to);
+	mail = message_mail(&w.last, "root");
 	body = strstr(mail, "\n\n");
 	for (const char *line = mail; *line; line += strcspn(line, "\n") + 1) {
 		cr_assert_leq(strcspn(line, "\n"), line < body ? 76 : 998);
@@ -377,4 +548,292 @@ Test(notify, a_name_stays_text)
 	cr_assert(strstr(body, "critical: /a\\r\\nBcc: x@y\\n\\n.\\n\\x1b[2J\\xff=?UTF-8?Q?x?="));
 	cr_assert(strstr(mail, "=?UTF-8?Q?x?=") > body);
 	cr_assert(w.last.has.subject);
+}
+
+/* --- reminders --- */
+
+Test(notify, open_errors_are_mailed_once_a_day_together_until_that_is_turned_off)
+{
+	LIST_NEW(ctl_arena(), &w.programs, "hook", "");
+	w.remind_s = 86400;
+	HAVE(CORE_DOWN, .server = 21);
+	HAVE(NO_BBR, .server = 11);
+	pass(60);
+	HAVE(FILES_LOST, .n = 1);
+	pass(60);
+	w.sent[0] = '\0';
+	w.program_runs = 0;
+	pass(48 * 60);
+	cr_assert_str_eq(w.sent,
+	                 "1445:1 still files-lost, still core-down;2885:1 still files-lost, still core-down;");
+	cr_assert(strstr(w.last.subject, "critical: 1 file lost") && strstr(w.last.subject, "(reminder)"));
+	cr_assert_eq(w.program_runs, 0);
+	w.remind_s = 0;
+	w.mails = 0;
+	pass(48 * 60);
+	cr_assert_eq(w.mails, 0);
+}
+
+Test(notify, a_reminder_is_on_time_although_the_only_voter_was_off)
+{
+	w.remind_s = 86400;
+	w.voter[1].stopped = w.voter[2].stopped = true;
+	HAVE(FILES_LOST, .n = 1);
+	pass(10);
+	w.voter[0].stopped = true;
+	pass(600);
+	boot(0);
+	pass(24 * 60);
+	cr_assert_str_eq(w.sent, "1:1 began files-lost;1441:1 still files-lost;");
+}
+
+Test(notify, a_voter_without_a_leader_reminds_only_of_that)
+{
+	w.remind_s = 86400;
+	w.voter[1].stopped = w.voter[2].stopped = true;
+	HAVE(CORE_DOWN, .server = 21);
+	pass(10);
+	w.voter[0].cut_off = true;
+	pass(30 * 60);
+	cr_assert_str_eq(w.sent, "5:1 began core-down;11:1 began no-leader;1451:1 still no-leader;");
+}
+
+/* --- true ends --- */
+
+static void set_site(unsigned site, bool down)
+{
+	w.down[10 * site + 1] = w.down[10 * site + 8] = w.down[10 * site + 9] = down;
+}
+
+static bool has_ended(enum problem_code code)
+{
+	char words[64];
+
+	snprintf(words, sizeof(words), "ended %s,", problem_code_name(code));
+	if (strstr(w.sent, words))
+		return true;
+	words[strlen(words) - 1] = ';';
+	return strstr(w.sent, words) != NULL;
+}
+
+Test(notify, lost_pages_and_a_dead_disk_do_not_end_while_it_gets_worse)
+{
+	w.with_servers = true;
+	HAVE(PAGES_LOST, .name = "/disk", .ino = 7);
+	pass(30);
+	w.problems = 0;
+	w.down[31] = true;
+	pass(30);
+	cr_assert(strstr(w.last.text, "the first at byte 0 (as last seen)"), "%s", w.last.text);
+	set_site(3, true);
+	pass(600);
+	cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+	set_site(3, false);
+	w.bad_ino = 7; /* the new disk has no bad page */
+	pass(30);
+	cr_assert(has_ended(PROBLEM_SITE_DOWN) && has_ended(PROBLEM_CORE_DOWN) &&
+	          !has_ended(PROBLEM_PAGES_LOST));
+	cr_assert(strstr(w.last.subject, "ended: site nara is down"), "%s", w.last.subject);
+	w.bad_ino = 0;
+	pass(30);
+	cr_assert(has_ended(PROBLEM_PAGES_LOST), "%s", w.sent);
+}
+
+Test(notify, no_problem_ends_while_the_server_that_reports_it_is_down)
+{
+	static const struct {
+		struct problem problem;
+		server_id_t reporter;
+	} rows[] = {
+		{{PROBLEM_CORE_FULL, .server = 31}, 31},
+		{{PROBLEM_DISK_HANGS, .server = 31}, 31},
+		{{PROBLEM_SCRUB_OVERDUE, .server = 31}, 31},
+		{{PROBLEM_NBD_FAILED, .server = 39}, 39},
+		{{PROBLEM_SLOW_REQUEST, .server = 39}, 39},
+		{{PROBLEM_NOTIFY_FAILED, .server = 38}, 38},
+		{{PROBLEM_BACKUP_FAILED, .server = 38}, 38},
+		{{PROBLEM_BLOCKS_STALE, .n = 3}, 39},
+		{{PROBLEM_STALL_REFUSED, .server = 11}, 39},
+		{{PROBLEM_CLOCK_SKEW, .detail = "server 39"}, 39},
+		{{PROBLEM_LINK_SLOW, .name = "nara"}, 31},
+		{{PROBLEM_HINTS_APART, .server = 18, .peer = 38}, 38},
+		{{PROBLEM_CORE_UNREACHABLE, .server = 19, .peer = 31}, 31},
+	};
+
+	for (unsigned k = 0; k < ARRAY_LEN(rows); k++, begin_anew()) {
+		w.with_servers = true;
+		w.problem[w.problems++] = rows[k].problem;
+		pass(30);
+		w.problems = 0;
+		w.down[rows[k].reporter] = true;
+		pass(60);
+		cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+		w.down[rows[k].reporter] = false;
+		pass(30);
+		cr_assert(has_ended(rows[k].problem.code), "%s", w.sent);
+	}
+}
+
+Test(notify, a_server_that_was_down_all_along_holds_up_no_end)
+{
+	w.with_servers = w.down[39] = true;
+	HAVE(BLOCKS_STALE, .n = 3);
+	pass(30);
+	w.problems = 0;
+	pass(30);
+	cr_assert(has_ended(PROBLEM_BLOCKS_STALE), "%s", w.sent);
+}
+
+Test(notify, no_problem_ends_while_a_worse_one_is_shown_in_its_place)
+{
+	static const struct problem rows[][2] = {
+		{{PROBLEM_CORE_SPACE_LOW, .server = 11}, {PROBLEM_CORE_FULL, .server = 11}},
+		{{PROBLEM_CORE_FULL, .server = 11}, {PROBLEM_DISK_STARVED, .server = 11}},
+		{{PROBLEM_HINT_LAGS, .server = 18}, {PROBLEM_HINT_FULL, .server = 18}},
+		{{PROBLEM_ALONE, .site = "nara"}, {PROBLEM_ALONE_SITE_DOWN, .site = "nara"}},
+		{{PROBLEM_FLUSHES_WAIT, .name = "nara"}, {PROBLEM_SITES_DOWN, .detail = "a, b"}},
+		{{PROBLEM_PROJECT_NEARLY_FULL, .name = "geo"}, {PROBLEM_PROJECT_FULL, .name = "geo"}},
+		{{PROBLEM_SCHEDULE_SKIPPED, .name = "/a"}, {PROBLEM_SCHEDULE_FAILED, .name = "/b", .more = 1}},
+		{{PROBLEM_GUEST_BACKUP_FAILED, .name = "/a"}, {PROBLEM_GUEST_BACKUP_STOPPED, .name = "/a"}},
+		{{PROBLEM_STALL_UNCLEAN, .name = "/a"}, {PROBLEM_STALL_REFUSED, .server = 11}},
+		{{PROBLEM_CERT_PENDING, .server = 21}, {PROBLEM_CERT_PENDING, .server = 11}},
+		{{PROBLEM_NOTIFY_FAILED, .server = 18}, {PROBLEM_NOTIFY_SILENT, .server = 18}},
+	};
+
+	for (unsigned k = 0; k < ARRAY_LEN(rows); k++, begin_anew()) {
+		w.with_servers = true;
+		w.problem[w.problems++] = rows[k][0];
+		pass(30);
+		w.problem[0] = rows[k][1];
+		pass(60);
+		cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+		w.problems = 0;
+		pass(30);
+		cr_assert(has_ended(rows[k][0].code) && has_ended(rows[k][1].code), "%s", w.sent);
+	}
+}
+
+Test(notify, a_problem_ends_although_another_culprit_has_a_worse_one)
+{
+	w.with_servers = true;
+	HAVE(CORE_FULL, .server = 11);
+	HAVE(CORE_SPACE_LOW, .server = 21);
+	pass(30);
+	w.problems = 1;
+	pass(30);
+	cr_assert(has_ended(PROBLEM_CORE_SPACE_LOW), "%s", w.sent);
+}
+
+Test(notify, a_site_is_down_until_it_returns_or_is_removed_and_so_is_a_rebuilt_disk)
+{
+	w.with_servers = w.down[31] = true;
+	pass(30);
+	set_site(3, true);
+	pass(30);
+	w.drained[31] = w.drained[39] = true; /* one server is left, so the status does not name the site */
+	HAVE(REBUILT, .server = 31);
+	pass(60);
+	cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+	w.problems = 0;
+	w.drained[38] = true;
+	pass(60);
+	cr_assert(has_ended(PROBLEM_SITE_DOWN) && has_ended(PROBLEM_CORE_DOWN), "%s", w.sent);
+}
+
+Test(notify, neither_a_missing_answer_nor_a_drill_ends_a_problem)
+{
+	w.with_servers = true;
+	HAVE(FILES_STALE, .n = 1);
+	HAVE(ACCESS_FELL_BACK, .server = 19);
+	pass(30);
+	w.problems = 1;
+	w.mute[19] = w.by_drill = true;
+	pass(30);
+	w.mute[19] = false;
+	w.lacks_warnings = true;
+	pass(30);
+	cr_assert_not(strstr(w.sent, "ended"), "%s", w.sent);
+	w.lacks_warnings = false;
+	pass(30);
+	cr_assert(has_ended(PROBLEM_ACCESS_FELL_BACK) && !has_ended(PROBLEM_FILES_STALE), "%s", w.sent);
+}
+
+/* --- subjects, reboots and addresses --- */
+
+Test(notify, the_subject_names_the_cause)
+{
+	w.with_servers = true;
+	HAVE(BLOCKS_STALE, .n = 16);
+	look(0);
+	set_site(3, true);
+	pass(10);
+	cr_assert_str_eq(w.last.subject, "[demo] error: site nara is down (machine st3) (and 1 more)");
+	HAVE(SLOW_REQUEST, .server = 19, .n = 9, .name = "/a");
+	pass(10);
+	cr_assert_str_eq(w.last.subject,
+	                 "[demo] critical: site nara is down (machine st3); a program on access "
+	                 "server 19 on st1 has waited 9 s for /a");
+	HAVE(CORE_NEARLY_FULL, .server = 11, .n = 4);
+	pass(10);
+	cr_assert_str_eq(w.last.subject, "[demo] error: core server 11 on st1 has 4 % of its space left");
+}
+
+Test(notify, a_voter_repeats_nothing_that_was_mailed_while_it_was_away)
+{
+	for (unsigned reboots = 0; reboots < 2; reboots++, begin_anew()) {
+		HAVE(SCHEDULE_FAILED, .name = "/a");
+		HAVE(ACCESS_DOWN, .server = 29);
+		pass(30);
+		w.voter[0].stopped = true;
+		w.problem[0].more = 2;
+		w.problem[1] = (struct problem){PROBLEM_CORE_DOWN, .server = 21};
+		pass(30 * 60);
+		cr_assert(has_ended(PROBLEM_ACCESS_DOWN) && count(w.sent, "began") == 4, "%s", w.sent);
+		w.mails = 0;
+		w.problem[0].more = 1;
+		w.voter[0].stopped = false;
+		if (reboots)
+			boot(0);
+		pass(60);
+		cr_assert_eq(w.mails, 0, "%s", w.sent);
+	}
+}
+
+Test(notify, a_voter_that_boots_tells_what_nobody_has_told)
+{
+	w.voter[1].stopped = w.voter[2].stopped = true;
+	HAVE(SCHEDULE_FAILED, .name = "/a");
+	HAVE(CORE_DOWN, .server = 21);
+	pass(30);
+	w.problems = 1;
+	pass(30);
+	w.voter[0].stopped = true;
+	w.problem[0].more = 1;
+	w.problems = 2;
+	w.sent[0] = '\0';
+	boot(1);
+	pass(60);
+	cr_assert_str_eq(w.sent, "66.5:2 began core-down;76.5:2 began schedule-failed;");
+}
+
+Test(notify, a_refused_address_holds_up_no_other_and_gets_its_mail_later)
+{
+	w.second = "root";
+	w.second_refused = true;
+	HAVE(CORE_DOWN, .server = 21);
+	pass(30);
+	cr_assert_str_eq(w.voter[0].failure, "mail to root fails: no");
+	HAVE(ACCESS_DOWN, .server = 29);
+	pass(30);
+	w.problems = 1;
+	pass(30);
+	w.second_refused = false;
+	pass(60);
+	cr_assert_str_eq(w.sent, "5:1 began core-down;35:1 began access-down;65:1 ended access-down;");
+	cr_assert(count(w.sent_second, ";") == 1 &&
+	                  strstr(w.sent_second, ":1 began core-down, ended access-down;"),
+	          "%s", w.sent_second);
+	cr_assert_str_eq(w.voter[0].failure, "");
+	cr_assert_not(strstr(message_mail(&w.last, "root"), "To: root"));
+	cr_assert(strstr(message_mail(&w.last, "ops@example.org"), "To: ops@example.org\n"));
 }

@@ -112,6 +112,15 @@ Test(notify, stores_no_program_path_or_option_as_an_address)
 	cr_assert_str_eq(json_string_value(json_array_get(part("mail"), 0)), "ops@example.org");
 }
 
+Test(notify, reminders_are_daily_until_they_are_turned_off)
+{
+	cr_assert_eq(json_integer_value(part("remind_s")), 86400);
+	cr_assert_eq(step("{\"step\": \"set\", \"remind_s\": -1}"), STATUS_INVALID);
+	cr_assert_eq(step("{\"step\": \"set\", \"remind_s\": 0}"), STATUS_OK);
+	cr_assert_eq(step(SET), STATUS_OK);
+	cr_assert(json_is_integer(part("remind_s")) && json_integer_value(part("remind_s")) == 0);
+}
+
 Test(notify, of_two_changes_at_once_none_is_lost_silently)
 {
 	say(0, SET);
@@ -143,6 +152,8 @@ Test(notify, marks_are_bounded_and_none_is_from_the_future)
 	for (unsigned i = 0; i < 2 * NOTIFY_MARKS_MAX; i++)
 		snprintf(marks + strlen(marks), 24, "%s\"%016x\"", i ? "," : "", i);
 	report(0, "", marks);
+	cr_assert_eq(json_object_size(part("told")), NOTIFY_MARKS_MAX);
+	skip_time(29 * 24 * HOUR);
 	cr_assert_eq(json_object_size(part("told")), NOTIFY_MARKS_MAX);
 	skip_time(25 * HOUR);
 	report(0, "", "\"ffffffffffffffff\"");
