@@ -8,6 +8,7 @@
 	X(NUMBER, ino) \
 	X(NUMBER, snapshots) \
 	X(NUMBER, retained_bytes) \
+	X(LOCAL(const char *), raw_name) \
 	X(LOCAL(bool), has_namesake)
 SCHEMA(origin_info, ORIGIN_INFO_FIELDS);
 
@@ -31,6 +32,7 @@ static void count_origin(struct origin_info_list *files, const struct member *m)
 	if (!file)
 		file = LIST_NEW(ctl_arena(), files, .ino = m->facts.point.origin);
 	file->name = path_as_utf8(m->name);
+	file->raw_name = m->name;
 	file->snapshots++;
 	file->retained_bytes = m->facts.retained;
 }
@@ -120,7 +122,7 @@ static enum ctl_exit list(const struct ctl *c, const struct place *p, const stru
 			count_origin(&result.files, &all[i].file[k]);
 	}
 	FOR_EACH_IN(file, &result.files)
-		if (place_hides(p, file->name, file->ino))
+		if (place_hides(p, file->raw_name, file->ino))
 			LIST_APPEND(ctl_arena(), &result.rolling_back, file->name);
 	if (n == 0 && result.schedules.n == 0 && p->is_missing)
 		return fail_with(CTL_FAILED, "%s: %s", shown(p->given, NULL), err_text(-ENOENT));

@@ -413,8 +413,21 @@ def rollback_warning(cluster):
     return "".join(c["text"] for c in cluster.status()["checks"] if c["code"] == "rollback-interrupted")
 
 
+def list_tells_of_any_name(cluster):
+    directory = mount(cluster) + "/odd"
+    path = directory + os.fsdecode(b"/\xff")
+    os.mkdir(directory)
+    with open(path, "wb") as f:
+        f.truncate(MIB)
+    command(cluster, "snapshot", "create", directory, "good")
+    os.rename(path, path + ".rollback")
+    expect("list tells of a name that is not UTF-8", snapshot(cluster, "list", directory)["rolling_back"] == ["\\xff"])
+    os.rename(path + ".rollback", path)
+
+
 def rollbacks(cluster):
     need("promtool")
+    list_tells_of_any_name(cluster)
     guest = mount(cluster) + "/guest"
     disks = a, b = [Image(cluster, f"/guest/{name}", 9 * MIB, 7 * MIB) for name in "ab"]
     command(cluster, "snapshot", "create", guest, "good")
