@@ -102,7 +102,8 @@ const char *date_text(enum date_format format, uint64_t wall_ms)
 
 const char *date_end_text(uint64_t began_ms, uint64_t ended_ms)
 {
-	const bool same_day = calendar_time(began_ms, false).tm_yday == calendar_time(ended_ms, false).tm_yday;
+	const struct tm began = calendar_time(began_ms, false), ended = calendar_time(ended_ms, false);
+	const bool same_day = began.tm_year == ended.tm_year && began.tm_yday == ended.tm_yday;
 
 	return date_text(same_day ? DATE_CLOCK : DATE_SECOND, ended_ms);
 }

@@ -39,3 +39,11 @@ Test(times, are_written_as_they_are_read)
 	for (unsigned i = 0; i < ARRAY_LEN(texts); i++)
 		cr_assert_str_eq(time_format(ms(texts[i]) * NSEC_MSEC, out), texts[i]);
 }
+
+Test(times, of_an_end_lack_the_date_only_on_the_same_day)
+{
+	const uint64_t began = 981173106000, year = 365 * 86400000ull; /* in February 2001 */
+
+	cr_assert_str_eq(date_end_text(began, began + 1000), date_text(DATE_CLOCK, began + 1000));
+	cr_assert_str_eq(date_end_text(began, began + year), date_text(DATE_SECOND, began + year));
+}
