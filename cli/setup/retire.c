@@ -100,6 +100,8 @@ bool retire_forget(struct setup *s, server_id_t id)
 			ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
 	} while (!done && (rc == 0 || rc == -EREMOTEIO) && clock_boottime() < end);
 	if (!done && (rc == 0 || rc == -EREMOTEIO))
-		fail("server %" PRIu32 " cannot be forgotten: %s", id, refusal.error);
+		fail("server %" PRIu32 " cannot be forgotten: %s", id,
+		     rc ? refusal.error
+		        : "a banned server with that id keeps returning: stop it, and repeat this command");
 	return done;
 }
