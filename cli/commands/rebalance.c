@@ -48,7 +48,8 @@ void ctl_print_moves(const struct status_moves *moves, bool always)
 		printf("moves:    %" PRIu64 " files have to leave drained core servers\n", files);
 	if (stuck)
 		printf("moves:    %" PRIu64 " of them have no place to go to, or no space there; add core "
-		       "servers or space, delete files, or undrain\n", stuck);
+		       "servers or space, delete files and run distcloud trash purge, or undrain\n",
+		       stuck);
 	if (nameless)
 		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
 		       "that have them (lsof +L1)\n", nameless);

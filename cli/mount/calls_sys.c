@@ -30,7 +30,8 @@ const char *call_why(int rc)
 		return "clones are at most four deep. Flatten it while no guest writes it: cp --sparse=always "
 		       "SOURCE FLAT makes a full copy, which can be cloned, or take its place";
 	case REFUSED_QUOTA:
-		return "its project has no file left in its quota, or no core server; see distcloud status";
+		return "its project has no file left in its quota, or no core server; see distcloud status. "
+		       "Files in the trash count too, until distcloud trash purge";
 	case REFUSED_DAMAGED: return "it is damaged; distcloud file recover says what is left";
 	case REFUSED_UNCLEAN:
 		return "its writer has failed, and it is not recovered yet; read it, and try again";

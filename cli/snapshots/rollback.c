@@ -408,8 +408,9 @@ static bool plan(struct rollback *r)
 			return !place_denies(r->place, NULL, rc) && refuse(r, d, call_why(rc));
 	}
 	if (needed > available)
-		return fail("the rollback of %s needs %s, and %s are free; delete snapshots or files, or "
-		            "raise the quota. A clone of the snapshot needs no space",
+		return fail("the rollback of %s needs %s, and %s are free; delete snapshots or files "
+		            "and have root run distcloud trash purge, since the trash counts as used; or raise "
+		            "the quota. A clone of the snapshot needs no space",
 		            shown(r->place->given, NULL), ctl_size_text(needed), ctl_size_text(available));
 	r->needed = needed;
 	r->available = available;

@@ -158,9 +158,11 @@
 	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */ \
 	PINNING_FIELDS(X) DURABILITY_FIELDS(X) /* with an exclusive lease, and in each answer to a reclaim */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)
-/* no_room: neither used nor free, as the rest of a quota for which the core servers have no space. */
+/* no_room: neither used nor free, as the rest of a quota for which the core servers have no space.
+ * trash: used, by deleted files that give way to writers. */
 #define MSG_R_STATFS(X) \
-	REPLY_FIELDS(X) X(u64, total) X(u64, free) X(u64, files) X(u64, files_max, 26) X(u64, no_room, 26)
+	REPLY_FIELDS(X) X(u64, total) X(u64, free) X(u64, files) X(u64, files_max, 26) X(u64, no_room, 26) \
+	X(u64, trash, 29)
 /* [first, end): more ids for the session's new files, to be used in order, placed by `map`. meta = 1: with the
  * metadata lease on all the files. refused: those not entered, or not given back, REFUSED_FILE_BYTES each. */
 #define MSG_R_HOLD(X) REPLY_FIELDS(X) X(u64, first) X(u64, end) X(u64, map) X(u8, meta) X(span, refused)

@@ -10,7 +10,8 @@
 
 #define UNLIMITED ((uint64_t)1 << 56)
 
-static const char advice[] = "Add core servers or space and let rebalancing finish, or delete files";
+static const char advice[] =
+	"Add core servers or space and let rebalancing finish, or delete files and run distcloud trash purge";
 
 struct site_sum {
 	uint64_t leaves, stays;  /* bytes of replicas on servers that leave, and on those that stay */

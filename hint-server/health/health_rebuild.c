@@ -38,7 +38,7 @@ static const struct words {
                                     "if the other disks of its site have room, run distcloud server drain ID"},
 	[OBSTACLE_NO_ROOM] = {"would be left with too little space",
                               "replace it, add a disk to its site with distcloud disk add DIRECTORY, or delete "
-                              "files"},
+                              "files and run distcloud trash purge, since the trash counts as used"},
 	[OBSTACLE_OTHER_RUNS] = {"is still being rebuilt",
                                  "bring one of them back, or run distcloud server drain ID: the first rebuild "
                                  "may need this disk"},

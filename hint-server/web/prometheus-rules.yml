@@ -117,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Core server {{ $labels.server }} in {{ $labels.site }} has space for less than a week.
-          description: Add space or core servers in that site, or delete files.
+          description: Add space or core servers in that site, or delete files and run distcloud trash purge.
 
       - alert: DistcloudBackupOld
         expr: max without (instance) (distcloud_backup_overdue + distcloud_backup_failed) > 0

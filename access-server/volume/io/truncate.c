@@ -184,7 +184,8 @@ static void punch(struct scan_op *op)
 }
 
 /* Space that is allocated in so large pieces must be there now. It is not kept for the file (no replica has
- * a page without bytes), but who asks for more than there is learns it here, and not hours later. */
+ * a page without bytes), but who asks for more than there is learns it here, and not hours later. The
+ * trash counts as free, since it gives way once the pages are written. */
 #define ALLOCATE_ASKS_BYTES (64ull << 20)
 
 enum { STEP_ROOM_UNKNOWN, STEP_ROOM };
@@ -197,7 +198,7 @@ static void on_room(struct file *f, struct vol_req *req, const struct msg *m, ti
 	if (!req)
 		return;
 	if (!m || m->type != MSG_TYPE_r_statfs || m->r_statfs.status != STATUS_OK ||
-	    req->len <= stored || req->len - stored <= m->r_statfs.free) {
+	    req->len <= stored || req->len - stored <= m->r_statfs.free + m->r_statfs.trash) {
 		rs(req)->step = m ? STEP_ROOM : STEP_ROOM_UNKNOWN;
 		file_requeue(f, req);
 		return;

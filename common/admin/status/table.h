@@ -217,8 +217,9 @@
 	  "see its log, and check its disk") \
 	X(BACKUP_NO_SPACE, "backup-no-space", WARNING, NOTHING, \
 	  "{server}{more} cannot write backups of the catalog", \
-	  "free space in its file system; if the datastore has filled that, delete files, or add " \
-	  "space as for core-full: a core server returns only an eighth of its free space") \
+	  "free space in its file system; if the datastore has filled that, delete files and run " \
+	  "distcloud trash purge, or add space as for core-full: a core server returns only an eighth " \
+	  "of its free space") \
 	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
 	  "the backup of the catalog on {server}{more} is old or missing", \
 	  "check that its hint server hears the leader and writes backups; distcloud catalog save FILE " \
@@ -258,8 +259,8 @@
 	  "overwrite the page that distcloud why PATH names") \
 	X(STALL_NO_SPACE, "stall-no-space", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: {server} has no space for it", \
-	  "add space in its site with distcloud disk add DIRECTORY, or delete files; if a new disk does " \
-	  "not end this: distcloud server drain {id}") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files and run distcloud " \
+	  "trash purge; if a new disk does not end this: distcloud server drain {id}") \
 	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it needs {server}, which is down or out of reach", \
 	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \
@@ -271,8 +272,8 @@
 	  "fix the other problems; distcloud why PATH names the replica") \
 	X(STALL_NO_PLACE, "stall-no-place", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: no core server can take it, or none has space", \
-	  "add space with distcloud disk add DIRECTORY, delete files, or call a drain off with " \
-	  "distcloud server undrain ID") \
+	  "add space with distcloud disk add DIRECTORY, delete files and run distcloud trash purge, " \
+	  "or call a drain off with distcloud server undrain ID") \
 	X(STALL_DAMAGED, "stall-damaged", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it has gaps since the restore", \
 	  "delete it, or accept them with distcloud file recover --accept-loss PATH") \
@@ -360,8 +361,8 @@
 	  "fix the cause, and run distcloud snapshot run PATH or wait for the timer") \
 	X(SCHEDULE_SKIPPED, "schedule-skipped", WARNING, NOTHING, \
 	  "the schedule of {name}{more} takes no snapshots: {detail}", \
-	  "delete snapshots or files, add a disk, or raise the quota; distcloud snapshot list PATH says " \
-	  "what snapshots hold") \
+	  "delete snapshots or files and run distcloud trash purge, add a disk, or raise the quota; " \
+	  "distcloud snapshot list PATH says what snapshots hold") \
 	X(SCHEDULE_STOPPED, "schedule-stopped", WARNING, NOTHING, \
 	  "the schedule of {name}{more} has stopped: it is due every {other}, and has not run for {n} h", \
 	  "start the machine with its timer, or set it again on another one; to end it, run distcloud " \

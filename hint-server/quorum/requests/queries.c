@@ -423,6 +423,8 @@ static bool tell_space(struct hint *h, const struct msg_q_statfs *q, struct msg_
 		return false;
 	if (project)
 		space_of_project(h, project, r);
+	if (catalog_level(h->catalog) >= LEVEL_STATFS_TRASH)
+		r->trash = catalog_trash_sum(h->catalog, project).pages * PAGE_BYTES;
 	return true;
 }
 

@@ -47,7 +47,8 @@ sub _check_space (%bytes) {
     for my $place (sort keys %sharing) {
         my ($needed, $free) = (sum0(@bytes{ $sharing{$place}->@* }), (space($place))[1]);
         die sprintf("the rollback of the guest's disks needs %.1f MiB, and %.1f MiB are free in %s;",
-            $needed / 2**20, $free / 2**20, $place) . " delete snapshots or files, or raise the quota\n"
+            $needed / 2**20, $free / 2**20, $place)
+            . " delete snapshots or files and run distcloud trash purge, or raise the quota\n"
             if $needed > $free;
     }
     return;
