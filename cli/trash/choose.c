@@ -110,6 +110,74 @@ struct trash_nodes choose_to_restore(const struct trash_page *list, uint64_t id)
 	return chosen;
 }
 
+/* --- what a restore lacks --- */
+
+static int by_path(const void *a, const void *b)
+{
+	return strcmp(((const struct trash_node *)a)->entry->path, ((const struct trash_node *)b)->entry->path);
+}
+
+static int compare_path(const void *path, const void *slot)
+{
+	return strcmp(path, (*(struct trash_node *const *)slot)->entry->path);
+}
+
+struct restore_scope {
+	struct trash_nodes by_id, by_path; /* the chosen ones */
+	const struct trash_entry *top;     /* the one that had the path itself; NULL: none */
+	uint64_t newest;                   /* the last of their deletions, at or below the path */
+	uint64_t id;
+	bool named;   /* the path means the directory that has it now */
+};
+
+static bool is_chosen(const struct restore_scope *s, uint64_t id)
+{
+	return s->by_id.n > 0 && bsearch(&id, s->by_id.at, s->by_id.n, sizeof(void *), compare_id);
+}
+
+/* Of several with one path the newest counts, whether it is still there or not. */
+static bool is_outdated(const struct restore_scope *s, const struct trash_omission *o)
+{
+	if (o->why == OMITTED_UNLISTED || s->by_path.n == 0)
+		return false;
+	struct trash_node **same = bsearch(o->path, s->by_path.at, s->by_path.n, sizeof(void *), compare_path);
+	const struct trash_entry *e = same ? (*same)->entry : NULL;
+
+	return e && (e->index > o->index || (e->index == o->index && e->id >= o->id));
+}
+
+static bool is_missing(const struct restore_scope *s, const struct trash_omission *o)
+{
+	if (is_outdated(s, o))
+		return false;
+	if (o->depth <= 0) /* the path, or a directory above it, was deleted again after what comes back */
+		return s->id ? o->id == s->id && s->by_id.n == 0 : o->index > s->newest;
+	if (o->directory_deleted)
+		return is_chosen(s, o->directory);
+	return s->named || (!s->id && s->top && o->index > s->top->index);
+}
+
+struct trash_omission_list choose_missing(const struct trash_page *list, const struct trash_nodes *chosen,
+                                          const struct trash_omission_list *omissions, uint64_t id)
+{
+	struct restore_scope s = {.id = id};
+	struct trash_omission_list missing = {0};
+
+	FOR_EACH_IN(node, chosen) {
+		LIST_APPEND(ctl_arena(), &s.by_id, node);
+		LIST_APPEND(ctl_arena(), &s.by_path, node);
+		s.top = node->entry->depth == 0 ? node->entry : s.top;
+		s.newest = MAX(s.newest, node->entry->depth >= 0 ? node->entry->index : 0);
+	}
+	list_sort(&s.by_id, by_id);
+	list_sort(&s.by_path, by_path);
+	s.named = !s.top && (!id || id == list->named);
+	FOR_EACH_IN(o, omissions)
+		if ((o->depth >= 0 || chosen->n > 0 || !list->was_restored) && is_missing(&s, o))
+			LIST_APPEND(ctl_arena(), &missing, o);
+	return missing;
+}
+
 /* --- purging --- */
 
 struct trash_nodes choose_to_purge(const struct trash_page *list, uint64_t id)

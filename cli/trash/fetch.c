@@ -76,3 +76,20 @@ bool trash_fetch(struct ctl *c, const char *path, struct trash_page *out)
 	}
 	return true;
 }
+
+bool trash_fetch_omissions(struct ctl *c, const char *path, const struct trash_page *list,
+                           struct trash_omission_list *out)
+{
+	struct trash_query query = {.path = path};
+	struct omission_page page;
+
+	*out = (struct trash_omission_list){0};
+	for (bool more = list->has.omissions_from; more; more = page.next.n > 0) {
+		if (!CALL_LEADER(c, trash_omissions, &query, &page))
+			return false;
+		FOR_EACH_IN(omission, &page.omissions)
+			LIST_APPEND(ctl_arena(), out, omission);
+		query.after = page.next;
+	}
+	return true;
+}

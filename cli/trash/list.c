@@ -4,7 +4,10 @@
 #include "cli/output/table.h"
 
 #define TRASH_LISTING_FIELDS(X) \
-	X(NUMBER, keep_s, DOC("0: it is off")) X(NUMBER, bytes) X(LIST(trash_entry), entries)
+	X(NUMBER, keep_s, DOC("0: it is off")) \
+	X(NUMBER, bytes) \
+	X(LIST(trash_entry), entries) \
+	X(LIST(trash_omission), given_up, OPTIONAL, DOC("what has gone before its time, for lack of room"))
 SCHEMA(trash_listing, TRASH_LISTING_FIELDS);
 
 static void print_sum(const char *head, uint64_t entries, uint64_t bytes, uint64_t keep_s)
@@ -64,10 +67,12 @@ static int by_path(const void *a, const void *b)
 static enum ctl_exit list(struct ctl *c, const char *given UNUSED, const char *path)
 {
 	struct trash_listing listing = {0};
+	struct trash_omission_list omissions;
 	struct trash_nodes chosen;
+	struct text_list given_up;
 	struct trash_page all;
 
-	if (!trash_fetch(c, path, &all))
+	if (!trash_fetch(c, path, &all) || !trash_fetch_omissions(c, path, &all, &omissions))
 		return CTL_FAILED;
 	listing.keep_s = all.keep_s;
 	chosen = choose_to_purge(&all, 0);
@@ -76,10 +81,16 @@ static enum ctl_exit list(struct ctl *c, const char *given UNUSED, const char *p
 		listing.bytes += node->entry->bytes;
 	}
 	list_sort(&listing.entries, by_path);
+	FOR_EACH_IN(o, &omissions)
+		if (o->depth >= 0 && omission_was_given_up(o))
+			LIST_APPEND(ctl_arena(), &listing.given_up, o);
+	given_up = omission_lines(c, &listing.given_up);
 	if (c->json)
 		return PRINT_JSON(trash_listing, &listing);
 	if (chosen.n > 0)
 		table_print_list(columns, &listing.entries);
+	for (size_t i = 0; i < given_up.n; i++)
+		printf("gone: %s\n", given_up.at[i]);
 	print_sum("", chosen.n, listing.bytes, listing.keep_s);
 	return CTL_OK;
 }
@@ -95,7 +106,8 @@ static const char help[] =
 	"the trash, which begins when nobody has it open any more. Until that is known, for some seconds\n"
 	"after any deletion, it says \"open\". SPACE leaves out what a snapshot holds of a file that has its\n"
 	"name. PATH is in a mount of the datastore on this machine, or counts from the root of the datastore,\n"
-	"and has no wildcards. For root. distcloud policy set --trash TIME turns the trash on.\n";
+	"and has no wildcards. For root. distcloud policy set --trash TIME turns the trash on.\n\n"
+	"Lines that begin with \"gone:\" name what the trash has given up before its time.\n";
 
 const struct command command_trash_list = {
 	.words = "trash list",

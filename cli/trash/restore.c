@@ -10,10 +10,15 @@
 	  DOC("taken, other-rights, more-users, reused, other-group, too-many-snapshots, " \
 	      "no-directory or gone"))
 SCHEMA(refused_entry, REFUSED_ENTRY_FIELDS);
+#define RESTORE_DOUBTS(X) \
+	X(DOUBT_TRASH_OFF, "trash-off") X(DOUBT_UNRECORDED, "unrecorded") X(DOUBT_GAVE_WAY, "gave-way")
+SCHEMA_ENUM(restore_doubt, DOUBT_NONE, RESTORE_DOUBTS);
 #define TRASH_RESTORE_RESULT_FIELDS(X) \
 	X(LIST(trash_entry), restored) \
 	X(LIST(trash_entry), merged) \
 	X(LIST(refused_entry), refused) \
+	X(LIST(trash_omission), missing, DEFAULTED, DOC("what would have come back, and is not in the trash")) \
+	X(ENUM(restore_doubt), doubt, OPTIONAL, DOC("why more may be missing than is listed")) \
 	X(LOCAL(uint64_t), left_below) /* so many entries lie in directories that are refused */
 SCHEMA(trash_restore_result, TRASH_RESTORE_RESULT_FIELDS);
 
@@ -126,7 +131,12 @@ static void print(const struct trash_restore_result *r, size_t others)
 	if (r->restored.n > NAMED_MAX)
 		printf("and %zu more\n", r->restored.n - NAMED_MAX);
 	print_without_file(&r->restored);
-	if (r->restored.n + r->refused.n == 0)
+	if (r->doubt == DOUBT_TRASH_OFF)
+		puts("notice: the trash is off, so only what was still open has come back");
+	if (r->doubt == DOUBT_UNRECORDED)
+		puts("notice: see that nothing is missing: before level 29 the cluster kept no record of what "
+		     "expired, was purged or given up, or had another hard link");
+	if (r->restored.n + r->refused.n + r->missing.n == 0)
 		puts("it has its name, and nothing is left to restore");
 	if (others > 0)
 		printf("%zu %s of other deletions %s in the trash; distcloud trash list shows the numbers for "
@@ -134,8 +144,16 @@ static void print(const struct trash_restore_result *r, size_t others)
 		       others, others == 1 ? "entry" : "entries", others == 1 ? "stays" : "stay");
 }
 
-static enum ctl_exit report(const struct ctl *c, const struct trash_restore_result *r, size_t others)
+static void say_missing(const struct text_list *lines)
 {
+	for (size_t i = 0; i < lines->n; i++)
+		fail("missing: %s", lines->at[i]);
+}
+
+static enum ctl_exit report(const struct ctl *c, struct trash_restore_result *r, size_t others)
+{
+	const struct text_list missing = omission_lines(c, &r->missing);
+
 	if (c->json)
 		PRINT_JSON(trash_restore_result, r);
 	else
@@ -145,11 +163,21 @@ static enum ctl_exit report(const struct ctl *c, const struct trash_restore_resu
 		     why_text(trash_outcome_named(one->why)));
 	if (r->left_below > 0)
 		fail("what was in it stays in the trash too (entries: %" PRIu64 ")", r->left_below);
-	return r->refused.n == 0 ? CTL_OK : r->restored.n > 0 ? CTL_DEGRADED : CTL_FAILED;
+	say_missing(&missing);
+	if (r->doubt == DOUBT_GAVE_WAY)
+		fail("files may be missing: the trash has given up some in the last hour, and before level 29 "
+		     "the cluster kept no record of their names");
+	if (r->refused.n > 0 && r->restored.n == 0)
+		return CTL_FAILED;
+	return r->refused.n + r->missing.n > 0 || r->doubt == DOUBT_GAVE_WAY ? CTL_DEGRADED : CTL_OK;
 }
 
-static enum ctl_exit say_none(const char *given, const struct trash_page *all, uint64_t id)
+static enum ctl_exit say_none(const struct ctl *c, const char *given, const struct trash_page *all,
+                              struct trash_omission_list *missing)
 {
+	const struct text_list lines = omission_lines(c, missing);
+	const uint64_t id = trash_id(c);
+
 	if (id)
 		fail("the trash has no entry %" PRIu64 " with the path %s; see distcloud trash list", id,
 		     ctl_shown(given));
@@ -157,7 +185,36 @@ static enum ctl_exit say_none(const char *given, const struct trash_page *all, u
 		fail("%s is not in the trash%s", ctl_shown(given),
 		     all->keep_s ? "; distcloud trash list says what is"
 		                 : ", which is off: it has only files that are still open");
+	say_missing(&lines);
 	return CTL_FAILED;
+}
+
+/* A single file comes back whole, or not at all. */
+static enum restore_doubt find_doubt(const struct trash_page *all, const struct trash_nodes *chosen)
+{
+	bool is_tree = false, unrecorded = !all->has.omissions_from, gave_way = false;
+
+	FOR_EACH_IN(node, chosen) {
+		const struct trash_entry *e = node->entry;
+
+		is_tree |= e->depth > 0 || (e->depth == 0 && e->type == TRASH_DIRECTORY);
+		unrecorded |= e->index < all->omissions_from;
+		gave_way |= e->gave_way;
+	}
+	if (!is_tree)
+		return DOUBT_NONE;
+	if (gave_way)
+		return DOUBT_GAVE_WAY;
+	return all->keep_s == 0 ? DOUBT_TRASH_OFF : unrecorded ? DOUBT_UNRECORDED : DOUBT_NONE;
+}
+
+/* The other name of a hard link may have come back just now. */
+static void follow_links(struct trash_restore_result *r)
+{
+	FOR_EACH_IN(o, &r->missing)
+		for (size_t i = 0; o->other_deleted && i < r->restored.n; i++)
+			if (r->restored.at[i]->id == o->id)
+				o->other_deleted = o->has.other_deleted = false;
 }
 
 /* Those at and below the path that are not chosen. */
@@ -188,18 +245,23 @@ static enum ctl_exit restore(struct ctl *c, const char *given, const char *path)
 {
 	const uint64_t id = trash_id(c);
 	struct trash_restore_result r = {0};
+	struct trash_omission_list omissions;
 	struct trash_nodes chosen;
 	struct trash_page all;
 
-	if (!fetch_settled(c, path, &all))
+	if (!fetch_settled(c, path, &all) || !trash_fetch_omissions(c, path, &all, &omissions))
 		return CTL_FAILED;
 	chosen = choose_to_restore(&all, id);
+	r.missing = choose_missing(&all, &chosen, &omissions, id);
+	r.doubt = find_doubt(&all, &chosen);
 	if (chosen.n == 0 && (id ? id != all.named : !all.was_restored))
-		return say_none(given, &all, id);
-	if (restore_all(c, &r, &chosen))
-		return report(c, &r, count_others(&all, &chosen));
-	return fail_with(CTL_FAILED, "the restore is not complete (entries so far: %zu); repeat the command",
-	                 r.restored.n);
+		return say_none(c, given, &all, &r.missing);
+	if (!restore_all(c, &r, &chosen))
+		return fail_with(CTL_FAILED,
+		                 "the restore is not complete (entries so far: %zu); repeat the command",
+		                 r.restored.n);
+	follow_links(&r);
+	return report(c, &r, count_others(&all, &chosen));
 }
 
 static enum ctl_exit run(struct ctl *c, const char *given)
@@ -216,7 +278,9 @@ static const char help[] =
 	"Of several entries with one path it takes the newest, or that with the ID from distcloud trash list.\n"
 	"It never overwrites, and refuses what more users could reach than before. A directory that has been\n"
 	"made again gets the entries only if it has the same owner, group, mode and ACL, and, without --id,\n"
-	"no file of the same name. Exit code 1 if only a part came back; it can be repeated. For root.\n";
+	"no file of the same name. It can be repeated. For root.\n\n"
+	"It names what is missing: what the trash has given up, what has expired or was purged, and hard\n"
+	"links whose file lives on under another name. Exit code 1 if only a part came back.\n";
 
 const struct command command_trash_restore = {
 	.words = "trash restore",

@@ -77,6 +77,7 @@
 #define LEVEL_LOG_UNREADABLE 29 /* a holder reports a bad log that has no home: LOG_WAITS_UNREADABLE */
 #define LEVEL_LARGE_STORES 29   /* a store has more than 16 TiB */
 #define LEVEL_REMINDERS 29      /* open errors are mailed again; the state of notifications has `remind_s` */
+#define LEVEL_OMISSIONS 29      /* the catalog records what the trash cannot bring back */
 #define LEVEL_STATFS_TRASH 29   /* r_statfs tells the size of the trash, which fallocate counts as free */
 #define LEVEL_REBUILD_PLANS 29  /* the leader's summary has `rebuilds` */
 #define LEVEL_PASSIVE_STAT 29   /* a stat on a mount ends no session, and recovers no file */

@@ -11,8 +11,8 @@
 #define MSG_ORPHANS(X) OP_FIELDS(X) X(span, inos) X(u64, seen, 28)
 /* clock: the trash's, in ms. It never goes back. */
 #define MSG_OP_ORPHAN_GONE(X) MSG_ORPHANS(X) X(u64, clock, 28)
-/* cause: enum trash_cause. Without inodes it only advances the clock. */
-#define MSG_OP_TRASH_PURGE(X) OP_FIELDS(X) X(span, inos) X(u64, seen) X(u64, clock) X(u8, cause)
+/* cause: enum trash_cause. Without inodes it only advances the clock. now: the wall time, only to be shown. */
+#define MSG_OP_TRASH_PURGE(X) OP_FIELDS(X) X(span, inos) X(u64, seen) X(u64, clock) X(u8, cause) X(u64, now, 29)
 /* dir, name: as catalog_restore_plan() has found them. */
 #define MSG_OP_TRASH_RESTORE(X) OP_FIELDS(X) X(u64, ino) X(u64, dir) X(span, name) X(u64, now)
 /* uid: of the caller, who has to be the owner or root. undo: it is to be kept after all. */

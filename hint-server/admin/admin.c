@@ -202,6 +202,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(durability_show, durability_run_show),
 	ADMIN_HANDLER(durability_takeover, durability_run_takeover),
 	ADMIN_HANDLER(trash_list, trash_run_list),
+	ADMIN_HANDLER(trash_omissions, trash_run_omissions),
 	ADMIN_HANDLER(trash_restore, trash_run_restore),
 	ADMIN_HANDLER(trash_purge, trash_run_purge),
 	ADMIN_HANDLER(drill, drill_run),

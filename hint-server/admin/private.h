@@ -124,6 +124,7 @@ struct status_server *hint_add_server(const struct hint *h, struct cluster_statu
 
 /* --- trash.c --- */
 trash_list_handler trash_run_list;
+trash_omissions_handler trash_run_omissions;
 trash_restore_handler trash_run_restore;
 trash_purge_handler trash_run_purge;
 

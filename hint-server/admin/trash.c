@@ -4,6 +4,7 @@
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/inventory.h"
+#include "hint-server/catalog/omissions.h"
 #include "hint-server/catalog/path.h"
 
 #include <stdio.h>
@@ -173,11 +174,20 @@ static int levels_below(const char *path, const char *top)
 	return n;
 }
 
-static enum trash_type type_of(const struct msg_r_inode *i)
+static enum trash_type type_of(uint32_t mode, uint8_t sharing)
 {
-	if (S_ISREG(i->mode))
-		return i->sharing & SHARING_SNAPSHOT ? TRASH_SNAPSHOT : TRASH_FILE;
-	return S_ISDIR(i->mode) ? TRASH_DIRECTORY : TRASH_OTHER;
+	if (S_ISREG(mode))
+		return sharing & SHARING_SNAPSHOT ? TRASH_SNAPSHOT : TRASH_FILE;
+	return S_ISDIR(mode) ? TRASH_DIRECTORY : TRASH_OTHER;
+}
+
+/* Without omissions, only this tells that entries which were deleted with it may be gone. */
+static bool gave_way_unrecorded(struct catalog *c, const struct catalog_deleted *d)
+{
+	struct catalog_trash t;
+
+	return (catalog_level(c) < LEVEL_OMISSIONS || d->index < catalog_omissions_from(c)) &&
+	       catalog_trash_from(c, file_project(d->ino), &t) && t.project == file_project(d->ino) && t.cause;
 }
 
 static struct trash_entry *new_row(struct listing *l, const struct catalog_deleted *d,
@@ -186,11 +196,12 @@ static struct trash_entry *new_row(struct listing *l, const struct catalog_delet
 	const uint64_t keep_ms = (uint64_t)catalog_policy(l->h->catalog).time[POLICY_TRASH].seconds * 1000;
 	const uint64_t ends = d->kept_at + keep_ms;
 	const uint64_t origin = catalog_snapshot_origin(l->h->catalog, d->ino);
-	struct trash_entry *o = LIST_NEW(l->arena, l->rows, .id = d->ino, .type = type_of(&i->fields));
+	struct trash_entry *o = LIST_NEW(l->arena, l->rows, .id = d->ino);
 	struct catalog_inode of;
 	uint64_t now;
 	const bool taken = l->dir_now && catalog_lookup(l->h->catalog, l->dir_now, span_of(d->name), &now);
 
+	o->type = type_of(i->fields.mode, i->fields.sharing);
 	o->size = S_ISDIR(i->fields.mode) ? 0 : i->fields.size;
 	o->bytes = (i->fields.pages + i->retained) * PAGE_BYTES;
 	o->uid = i->fields.uid;
@@ -205,6 +216,7 @@ static struct trash_entry *new_row(struct listing *l, const struct catalog_delet
 	o->directory_deleted = !l->dir_named;
 	o->taken = taken;
 	o->superseded = taken && catalog_undeleted(l->h->catalog, now) > d->index;
+	o->gave_way = gave_way_unrecorded(l->h->catalog, d);
 	if (origin && catalog_inode(l->h->catalog, origin, &of))
 		FIELD_SET(o, file_gone, of.fields.nlink == 0 && !of.deleted);
 	return o;
@@ -248,18 +260,25 @@ static bool fill(struct listing *l, project_t asker, struct catalog_deleted *at)
 	return true;
 }
 
+static bool begin_listing(struct admin_call *call, struct listing *l, const char *path)
+{
+	if (!admin_leads(call))
+		return false;
+	if (!take_top(l, path))
+		return admin_reject(call, STATUS_INVALID,
+		                    "that path is too long, or has . or .. in it; give "
+		                    "it from the mount point on, or from the root of the datastore");
+	return true;
+}
+
 bool trash_run_list(struct admin_call *call, const struct trash_query *in, struct trash_page *out)
 {
 	struct listing l = {.h = call->ctx, .arena = call->arena, .rows = &out->entries};
 	struct catalog_deleted at = {0};
 	uint64_t named;
 
-	if (!admin_leads(call))
+	if (!begin_listing(call, &l, in->path))
 		return false;
-	if (!take_top(&l, in->path))
-		return admin_reject(call, STATUS_INVALID,
-		                    "that path is too long, or has . or .. in it; give "
-		                    "it from the mount point on, or from the root of the datastore");
 	if (in->after.n == 2)
 		at = (struct catalog_deleted){.dir = in->after.at[0], .ino = in->after.at[1]};
 	if (fill(&l, call->asker, &at)) {
@@ -271,6 +290,103 @@ bool trash_run_list(struct admin_call *call, const struct trash_query *in, struc
 	out->was_restored = catalog_undeleted(l.h->catalog, out->named) != 0;
 	out->seen = catalog_applied(l.h->catalog);
 	out->keep_s = catalog_policy(l.h->catalog).time[POLICY_TRASH].seconds;
+	if (catalog_level(l.h->catalog) >= LEVEL_OMISSIONS)
+		FIELD_SET(out, omissions_from, catalog_omissions_from(l.h->catalog));
+	return true;
+}
+
+/* --- omissions --- */
+
+/* Its path leads to the same file again, to something that was deleted later and is restored, or, if it was an
+ * empty directory, to any directory. */
+static bool is_made_up_for(struct listing *l, const struct catalog_omission *o)
+{
+	struct catalog_inode i;
+	uint64_t now;
+
+	if (!o->name[0] || !l->dir_now || !catalog_lookup(l->h->catalog, l->dir_now, span_of(o->name), &now))
+		return false;
+	return now == o->ino || catalog_undeleted(l->h->catalog, now) > o->index ||
+	       (S_ISDIR(o->mode) && o->entries == 0 && catalog_inode(l->h->catalog, now, &i) &&
+	        S_ISDIR(i.fields.mode));
+}
+
+static void find_other_name(struct listing *l, struct trash_omission *row)
+{
+	const unsigned allowed = 2 * ENTRIES_OF_PAGE - MIN(l->entries, 2 * ENTRIES_OF_PAGE);
+	unsigned left = allowed;
+	struct catalog_inode i;
+	char path[PATH_BYTES];
+
+	row->other_gone = !catalog_inode(l->h->catalog, row->id, &i) || (i.fields.nlink == 0 && !i.deleted);
+	if (row->other_gone)
+		return;
+	row->other_deleted = i.deleted;
+	if (catalog_deleted_path(l->h->catalog, row->id, path, sizeof(path), &left) == 0)
+		row->other_path = arena_text(l->arena, path);
+	l->entries += allowed - left;
+}
+
+static void add_omission(struct listing *l, const struct catalog_omission *o, struct trash_omission_list *rows)
+{
+	static const enum omission_reason reasons[] = {
+		[TRASH_ORDERED] = OMITTED_PURGED,
+		[TRASH_EXPIRED] = OMITTED_EXPIRED,
+		[TRASH_CROWDED] = OMITTED_CROWDED,
+		[TRASH_SPACE] = OMITTED_SPACE,
+		[TRASH_QUOTA] = OMITTED_QUOTA,
+		[TRASH_CATALOG] = OMITTED_CATALOG,
+		[OMISSION_TRASH_OFF] = OMITTED_TRASH_OFF,
+		[OMISSION_LINKED] = OMITTED_LINKED,
+	};
+	const bool is_count = !o->name[0];
+	/* A count lies one level below its directory, as the entries that it stands for. */
+	const char *path = arena_printf(l->arena, "%s/%s", l->dir_path, o->name);
+	const int below = levels_below(path, l->top), above = levels_below(l->top, path);
+	struct trash_omission *row;
+
+	if ((below < 0 && (above <= 0 || is_count || o->entries == 0)) || is_made_up_for(l, o))
+		return;
+	row = LIST_NEW(l->arena, rows, .path = path, .id = o->ino, .entries = o->entries, .index = o->index);
+	row->why = is_count ? OMITTED_UNLISTED : reasons[MIN(o->cause, ARRAY_LEN(reasons) - 1)];
+	row->type = is_count ? TRASH_DIRECTORY : type_of(o->mode, o->sharing);
+	row->deleted_ms = o->deleted / NSEC_MSEC;
+	row->purged_ms = o->purged / NSEC_MSEC;
+	row->directory = o->dir;
+	row->directory_deleted = !l->dir_named;
+	row->depth = below >= 0 ? below : -above;
+	if (is_count) {
+		row->id = o->dir;
+		row->path = arena_text(l->arena, l->dir_path[0] ? l->dir_path : "/");
+	} else if (o->cause == OMISSION_LINKED) {
+		find_other_name(l, row);
+	}
+}
+
+/* A page has whole directories. */
+bool trash_run_omissions(struct admin_call *call, const struct trash_query *in, struct omission_page *out)
+{
+	struct listing l = {.h = call->ctx, .arena = call->arena};
+	uint64_t dir = in->after.n == 1 ? in->after.at[0] : 0;
+	struct catalog_omission o;
+
+	if (!begin_listing(call, &l, in->path))
+		return false;
+	if (call->asker && !project_sees(call->asker, dir))
+		dir = project_root(call->asker) - 1;
+	for (unsigned n = 0; n < RECORDS_LOOKED_AT; n++) {
+		if (out->omissions.n >= ROWS_MAX / 4 || l.entries > ENTRIES_OF_PAGE)
+			break;
+		if (!catalog_omissions_next_dir(l.h->catalog, dir, &dir) || !project_sees(call->asker, dir))
+			return true;
+		if (!catalog_project_lives(l.h->catalog, file_project(dir)))
+			continue;
+		enter_dir(&l, dir);
+		for (bool more = l.dir_counts && catalog_omission_first(l.h->catalog, dir, &o); more;
+		     more = catalog_omission_next(l.h->catalog, &o), n++)
+			add_omission(&l, &o, &out->omissions);
+	}
+	numbers_append(call->arena, &out->next, dir);
 	return true;
 }
 
@@ -348,6 +464,7 @@ bool trash_run_purge(struct admin_call *call, const struct trash_order *in, stru
 {
 	struct msg op = {.type = MSG_TYPE_op_trash_purge};
 	uint8_t inos[TRASH_IDS_MAX * 8];
+	struct hint *h = call->ctx;
 
 	if (!accepts(call, in))
 		return false;
@@ -356,7 +473,8 @@ bool trash_run_purge(struct admin_call *call, const struct trash_order *in, stru
 	op.op_trash_purge = (struct msg_op_trash_purge){.slot = 0xffff,
 	                                                .inos = {inos, (uint32_t)in->ids.n * 8},
 	                                                .seen = in->seen,
-	                                                .cause = TRASH_ORDERED};
-	order_propose(call->ctx, &op);
+	                                                .cause = TRASH_ORDERED,
+	                                                .now = h->env->wall(h->env)};
+	order_propose(h, &op);
 	return true;
 }

@@ -1,5 +1,6 @@
 /* The part of check.c for the records of deleted inodes. */
 #include "hint-server/catalog/records/gates.h"
+#include "hint-server/catalog/records/omissions.h"
 
 #include <sys/stat.h>
 
@@ -87,5 +88,5 @@ const char *trash_fault(struct catalog *c, uint64_t *ino)
 	}
 	if (!sum_is(c, &sum) || catalog_trash_sum(c, 0).entries != kept)
 		return "the sums";
-	return count(c, 'O') == deleted && count(c, '1') == queued ? NULL : "the indexes";
+	return count(c, 'O') == deleted && count(c, '1') == queued ? omissions_fault(c, ino) : "the indexes";
 }

@@ -1,7 +1,7 @@
 /* The end of files that nobody has open any more: at once, or after their time in the trash (trash.h). */
 #include "common/base/mem.h"
 #include "hint-server/catalog/names/names.h"
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/omissions.h"
 
 /* Origins that stayed only for its pins go with it. As orphans they would stay for a client that has returned
  * with an old handle, and would read as zeros (trap S19). */
@@ -57,14 +57,16 @@ void deleted_left(struct catalog *c, uint64_t dir)
 			trash_follow(c, &i);
 			return;
 		}
+		omission_note_purge(c, &i, &d, OMISSION_TRASH_OFF, 0);
 		deleted_forget(c, &i, &d, false);
 		collect(c, &i);
 		dir = d.dir;
 	}
 }
 
-static void purge(struct catalog *c, struct inode *i, struct catalog_deleted *d)
+static void purge(struct catalog *c, struct inode *i, struct catalog_deleted *d, uint8_t cause, uint64_t now)
 {
+	omission_note_purge(c, i, d, cause, now);
 	deleted_forget(c, i, d, false);
 	collect(c, i);
 	deleted_left(c, d->dir);
@@ -89,7 +91,7 @@ enum status op_orphan_gone(struct catalog *c, const struct msg *m, struct catalo
 		else if (is_wanted(c, &d) || deleted_any_in(c, &i))
 			trash_keep(c, &i, &d);
 		else
-			purge(c, &i, &d);
+			purge(c, &i, &d, OMISSION_TRASH_OFF, 0);
 	}
 	return STATUS_OK;
 }
@@ -130,11 +132,13 @@ enum status op_trash_purge(struct catalog *c, const struct msg *m, struct catalo
 		return STATUS_INVALID;
 	trash_set_clock(c, op->clock);
 	forget_causes(c);
+	if (op->clock) /* an operator's order has none */
+		omissions_sweep(c);
 	for (uint32_t at = 0; at < op->inos.len; at += 8) {
 		if (!catalog_deleted(c, get_u64le(op->inos.p + at), &d) || d.queue == TRASH_QUEUE_NONE ||
 		    d.since > op->seen || !inode_load(c, d.ino, &i))
 			continue;
-		purge(c, &i, &d);
+		purge(c, &i, &d, op->cause, op->now);
 		note_cause(c, file_project(d.ino), op->cause);
 	}
 	return STATUS_OK;

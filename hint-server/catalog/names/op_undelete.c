@@ -4,6 +4,7 @@
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/catalog/records/gates.h"
+#include "hint-server/catalog/records/omissions.h"
 
 #include <sys/stat.h>
 
@@ -105,6 +106,8 @@ enum status op_trash_restore(struct catalog *c, const struct msg *m, struct cata
 		return STATUS_NOT_FOUND;
 	deleted_forget(c, &i, &d, true);
 	inode_unmark_orphan(c, &i);
+	if (inode_is(&i, S_IFDIR))
+		omissions_renew(c, i.ino);
 	i.nlink = inode_is(&i, S_IFDIR) ? 2 : 1;
 	i.parent = home;
 	i.ctime = dir.mtime = dir.ctime = op->now;

@@ -165,7 +165,7 @@ static inline struct span deleted_name(const struct catalog_deleted *d)
 bool inode_deleted(struct catalog *c, const struct inode *i); /* open or kept, with a record of its name */
 bool inode_kept(struct catalog *c, const struct inode *i);
 bool deleted_any_in(struct catalog *c, const struct inode *dir);
-/* After inode_drop_link(): records the name, if that was the last one. */
+/* After inode_drop_link(): records the name, as an omission if it was not the last one. */
 void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct span name, uint64_t now);
 /* It becomes an orphan without a record. undone: it is about to get a name. */
 void deleted_forget(struct catalog *c, const struct inode *i, struct catalog_deleted *d, bool undone);

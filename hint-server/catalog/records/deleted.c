@@ -10,6 +10,7 @@
 
 #include "common/base/record.h"
 #include "hint-server/catalog/records/gates.h"
+#include "hint-server/catalog/records/omissions.h"
 
 #include <sys/stat.h>
 
@@ -111,6 +112,8 @@ void deleted_note(struct catalog *c, const struct inode *i, uint64_t dir, struct
 {
 	struct catalog_deleted d = {.ino = i->ino}, mark;
 
+	if (i->nlink > 0)
+		omission_note_link(c, i, dir, name, now);
 	if (i->nlink > 0 || catalog_level(c) < LEVEL_TRASH)
 		return;
 	if (catalog_project_lives(c, file_project(i->ino))) {

@@ -1,6 +1,6 @@
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/local/local.h"
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/omissions.h"
 
 #include "common/base/record.h"
 
@@ -274,6 +274,8 @@ void inode_remove(struct catalog *c, struct inode *i)
 	quorums_store(c, i, 0);
 	log_remove(c, i);
 	group_remove(c, i->ino);
+	if (inode_is(i, S_IFDIR))
+		omissions_drop(c, i->ino);
 	remove_xattrs(c, i->ino);
 	locks_drop_all(c, i->ino);
 	if (inode_is(i, S_IFREG)) {

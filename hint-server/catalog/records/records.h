@@ -37,6 +37,7 @@
  *   U origin ino      that file uses a pin of it     w ino          its pins are due at the core servers
  *   C dir, E dir        it has schedules of the cluster; it has others, or a rollback (schedules.c)
  *   I ino, O dir ino    a deleted inode's last name     1, 2        the trash's queues and sums (deleted.c)
+ *   3 0, 3 dir name     what the trash cannot bring back (omissions.c)
  *   F 0, F number       the state of drills, a report (op_drill.c)
  *   9 0                 the state of notifications (op_notify.c)
  *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c), or that

@@ -4,7 +4,7 @@
  * still there. The record's name becomes part of the new one, and its path goes into the report. Each project
  * has a lost+found of its own. */
 #include "hint-server/catalog/path.h"
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/omissions.h"
 #include "hint-server/catalog/restore/restore_private.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
 
@@ -385,6 +385,7 @@ void names_for_deleted(struct restore *r)
 	struct former *by_ino, *by_age;
 	size_t n = 0, max = 64;
 
+	omissions_drop_all(r->c); /* the copy's are out of date */
 	by_ino = mem_new_array(max, sizeof(*by_ino));
 	for (uint64_t ino = 0; db_next(r->c, 'I', ino, &ino);) {
 		if (!catalog_deleted(r->c, ino, &d)) {

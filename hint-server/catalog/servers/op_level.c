@@ -1,7 +1,7 @@
 /* The cluster's level (common/wire/level.h). It is stored as the catalog's format version, so a program that
  * does not know the level refuses the directory. */
 #include "hint-server/catalog/placement/placement.h"
-#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/records/omissions.h"
 #include "hint-server/catalog/servers/servers.h"
 
 bool catalog_is_unused(const struct catalog *c)
@@ -25,5 +25,7 @@ enum status op_level(struct catalog *c, const struct msg *m, struct catalog_repl
 	(void)timeline_begin(c, m->op_level.timeline);
 	if (before < LEVEL_QUORUMS && catalog_is_unused(c))
 		policy_begin(c);
+	if (before < LEVEL_OMISSIONS && catalog_level(c) >= LEVEL_OMISSIONS)
+		omissions_begin(c);
 	return STATUS_OK;
 }

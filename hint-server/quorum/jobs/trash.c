@@ -4,6 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "hint-server/catalog/inventory.h"
+#include "hint-server/catalog/omissions.h"
 #include "hint-server/quorum/state.h"
 
 #include <sys/stat.h>
@@ -348,14 +349,14 @@ nsec_t trash_tick(struct hint *h, nsec_t now)
 	struct msg op = {.type = MSG_TYPE_op_trash_purge};
 	struct catalog_trash any;
 	struct purge_batch b = {0};
-	uint64_t clock, stored;
+	uint64_t clock, stored, dir;
 
 	if (!h->leader->ready || catalog_level(h->catalog) < LEVEL_TRASH)
 		return NSEC_NEVER;
 	clock = trash_clock(h);
 	if (now < t->due)
 		return t->due;
-	if (!catalog_trash_from(h->catalog, 0, &any))
+	if (!catalog_trash_from(h->catalog, 0, &any) && !catalog_omissions_next_dir(h->catalog, 0, &dir))
 		return NSEC_NEVER; /* heartbeats bring the next look */
 	stored = catalog_trash_clock(h->catalog);
 	if (stored < t->proposed)
@@ -368,7 +369,8 @@ nsec_t trash_tick(struct hint *h, nsec_t now)
 	                                                .inos = {b.inos, b.n * 8},
 	                                                .seen = catalog_applied(h->catalog),
 	                                                .clock = t->proposed,
-	                                                .cause = (uint8_t)b.cause};
+	                                                .cause = (uint8_t)b.cause,
+	                                                .now = h->env->wall(h->env)};
 	propose_own(h, &op);
 	return t->due = now + LOOK_AGAIN;
 }

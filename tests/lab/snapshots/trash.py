@@ -3,7 +3,9 @@
 
 usage: trash.py BINDIR DIRECTORY [PART...]
 
-PART:  daily      (the default) rm -r of a guest with snapshots; rm of a running guest's disk; purge; the time runs out
+PART:  daily      (the default) rm -r of a guest with snapshots; rm of a running guest's disk; purge; the time runs out;
+                  a restore without the disk, which a quota has taken or which has another name
+       lacks      whatever else a restored tree can lack; fallocate and a rollback beside a large trash
        mistakes   rsync --delete, mv over a disk, into a project and into a group; paths that are deleted twice, made
                   again or made by a stranger; an opened directory; a shell in the deleted directory; bad input
        space      a writer and deleter beside a neighbour; the oldest goes first; a quota; a removed project; a drain
@@ -108,6 +110,35 @@ def commit(io, disk, page):
 
 # --- daily ---
 
+def missing(cluster, *words, well=1):
+    found = json.loads(trash(cluster, "restore", "--json", *words, well=well))["missing"]
+    return {entry["path"]: entry["why"] for entry in found}
+
+
+def without_disk(cluster):
+    cluster.distcloud("project", "create", "small", "--quota", "8M")
+    os.makedirs(top := mount(cluster) + "/small/mail/disks")
+    write(f"{top}/disk0.raw", 4 * MIB)
+    shutil.rmtree(top := os.path.dirname(top))
+    kept(cluster, "/small", 3)
+    cluster.distcloud("project", "set", "small", "--quota", "4M")
+    wait_for("the disk to be given up", lambda: "gone: /small/mail" in trash(cluster, "list", top), 30, 0.2)
+    trash(cluster, "restore", top, well=1, says="was given up at " + time.strftime("%Y-"))
+    expect("a repeated restore says it again", list(missing(cluster, top).values()) == ["quota"])
+    cluster.distcloud("project", "remove", "small", "--delete-files", "--yes")
+
+    os.mkdir(top := mount(cluster) + "/web")
+    write(f"{top}/disk.raw", MIB)
+    run(["cp", "-al", top, top + ".before"])
+    shutil.rmtree(top)
+    trash(cluster, "restore", top, well=1, says="lives on as /web.before/disk.raw")
+    os.link(f"{top}.before/disk.raw", f"{top}/disk.raw")
+    sync_names(top)
+    trash(cluster, "restore", top, says="nothing is left to restore")
+    run(["rm", "-r", top, top + ".before"])
+    step("a restore says that the disk was given up, or has another name")
+
+
 def daily(cluster):
     running = Image(cluster, "/vm/mail/disk0.raw", MIB)
     io = nbd_lab.on_mount(running.at(1))
@@ -153,6 +184,7 @@ def daily(cluster):
     trash(cluster, "restore", disk.of("mon"), says="is gone for good; distcloud clone")
     disk.clone("mon", "/vm/new/disk.raw").check()
     run(["rm", "-r", top, mount(cluster) + "/vm/new"])
+    without_disk(cluster)
     cluster.distcloud("policy", "set", "--trash", "1s", "--yes")
     wait_for("the rest to go", lambda: cluster.status()["files"]["total"] == 1 and not entries(cluster), 60, 0.2)
 
@@ -338,6 +370,114 @@ def mistakes(cluster):
     expect("a purge leaves nothing", not entries(cluster))
 
 
+# --- lacks ---
+
+def make_files(top, *paths, content="x"):
+    for path in paths:
+        os.makedirs(os.path.dirname(f"{top}/{path}"), exist_ok=True)
+        with open(f"{top}/{path}", "w") as f:
+            f.write(content)
+
+
+def purged(cluster):
+    make_files(top := mount(cluster) + "/purged", "stays", "a/b/c/deep", "a/b/stays", "tree/1", "tree/sub/2")
+    shutil.rmtree(top)
+    kept(cluster, top, 11)
+    for path in ("a/b/c/deep", "tree"):
+        trash(cluster, "purge", "--yes", f"{top}/{path}")
+    trash(cluster, "restore", f"{top}/tree/sub/2", well=2, says="/purged/tree, deleted with 3 entries")
+    expect("what lies elsewhere is not missing", not missing(cluster, f"{top}/a/b/stays", well=0))
+    expect("both are named", missing(cluster, top) == {"/purged/a/b/c/deep": "purged", "/purged/tree": "purged"})
+    os.rename(top, top + ".moved")
+    sync_names(mount(cluster))
+    expect("they follow their directory", "/purged.moved/tree" in missing(cluster, top + ".moved"))
+
+
+def versions(cluster):
+    top = mount(cluster) + "/versions"
+    for n in range(3):
+        make_files(top, "disk", content=str(n))
+        sync_names(top)
+        os.unlink(f"{top}/disk")
+    newest, _, oldest = kept(cluster, top, 3)
+    trash(cluster, "purge", "--yes", "--id", oldest["id"], f"{top}/disk")
+    trash(cluster, "restore", top)
+    os.unlink(f"{top}/disk")
+    kept(cluster, top, 2)
+    trash(cluster, "purge", "--yes", "--id", newest["id"], f"{top}/disk")
+    trash(cluster, "restore", "--id", newest["id"], f"{top}/disk", well=2, says="was purged at")
+    expect("an older one does not pass for the newest", missing(cluster, f"{top}/disk") == {"/versions/disk": "purged"})
+    expect("it is back", read(f"{top}/disk") == b"1")
+
+
+def counted(cluster):
+    """They fill several answers."""
+    make_files(top := mount(cluster) + "/counted", "stays", *(f"{d}/{n}" for d in range(10) for n in range(20)))
+    write(f"{top}/0/disk.raw", MIB)
+    run(["cp", "-al", top, top + ".copy"])
+    for d in range(10):
+        for n in range(20):
+            os.unlink(f"{top}/{d}/{n}")
+    shutil.rmtree(top)
+    kept(cluster, top, 11)
+    found = json.loads(trash(cluster, "restore", "--json", top, well=1))["missing"]
+    expect("names and counts add up", sum(e["entries"] if e["why"] == "unlisted" else 1 for e in found) == 202)
+    expect("the disk has its name", any(e.get("other_path") == "/counted.copy/0/disk.raw" for e in found))
+    trash(cluster, "restore", top, well=1, says="more; --json lists")
+
+
+def links(cluster):
+    make_files(top := mount(cluster) + "/links", "a/first", "b/stays")
+    os.link(f"{top}/a/first", f"{top}/b/last")
+    for path in ("a", "b"):
+        shutil.rmtree(f"{top}/{path}")
+        sync_names(top)
+    kept(cluster, top, 4)
+    trash(cluster, "restore", f"{top}/a", well=1, says="lives on as /links/b/last in the trash")
+    trash(cluster, "purge", "--yes", f"{top}/b/last")
+    trash(cluster, "restore", f"{top}/a", well=1, says="gone for good under its other name")
+
+
+def holds_room(cluster):
+    cluster.distcloud("project", "create", "room", "--quota", "160M")
+    disk = Image(cluster, "/room/db/disk.raw", 40 * MIB)
+    disk.take("good")
+    disk.write(0, 40 * MIB)
+    disk.take("bad")
+    write(old := mount(cluster) + "/room/old.iso", 44 * MIB)
+    os.unlink(old)
+    kept(cluster, "/room", 1)
+    with open(mount(cluster) + "/room/new", "wb") as f:
+        os.posix_fallocate(f.fileno(), 0, 64 * MIB)
+    done = subprocess.run(cluster.distcloud_argv("snapshot", "rollback", "--yes", os.path.dirname(disk.at()), "good"),
+                          capture_output=True, text=True)
+    expect(f"the rollback names the trash: {done}", done.returncode != 0 and "distcloud trash purge" in done.stderr)
+    trash(cluster, "purge", "--yes", "/room")
+    wait_for("the space", lambda: shutil.disk_usage(disk.at()).free > 64 * MIB, 30, 0.2)
+    disk.roll_back("good")
+    disk.check()
+
+
+def expired(cluster):
+    """An open file keeps its directory in the trash."""
+    for time_kept, why in (("1s", "expired"), ("off", "trash-off")):
+        cluster.distcloud("policy", "set", "--trash", "7d")
+        make_files(top := f"{mount(cluster)}/{why}", "open", "sub/closed")
+        with open(f"{top}/open"):
+            shutil.rmtree(top)
+            wait_for("the deletion", lambda: len(entries(cluster, top)) == 4, 30, 0.2)
+            cluster.distcloud("policy", "set", "--trash", time_kept, "--yes")
+            wait_for("the others to go", lambda: len(entries(cluster, top)) == 2, 30, 0.2)
+            expect("they are named", missing(cluster, top) == {f"/{why}/sub": why})
+
+
+def lacks(cluster):
+    cluster.distcloud("policy", "set", "--trash", "7d")
+    for part in (purged, versions, counted, links, holds_room, expired):
+        part(cluster)
+        step(part.__name__)
+
+
 # --- space ---
 
 def write(path, size):
@@ -515,7 +655,7 @@ def lost(cluster):
         one.check(1)
 
 
-PARTS = {part.__name__: part for part in (daily, mistakes, space, elsewhere, catalog, warning, lost)}
+PARTS = {part.__name__: part for part in (daily, mistakes, lacks, space, elsewhere, catalog, warning, lost)}
 WANTED = sys.argv[3:] or ["daily"]
 
 

@@ -2,6 +2,7 @@
  *
  *   - nothing that has a name is collected, whether it was restored or not, and nothing that is open;
  *   - what is deleted stays for its time, unless it is purged by order or the trash says that it gave way;
+ *   - what goes for good is an omission of its directory, by its name or in the count;
  *   - what comes back has every synced page, also after a restore of the catalog (P12).
  *
  * That nothing leaks is for deleters_finish() and check_deleted.c. */
@@ -10,7 +11,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "hint-server/catalog/trash.h"
+#include "hint-server/catalog/omissions.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/operators/restorer.h"
 
@@ -60,6 +61,25 @@ static void judge_end(struct cluster *c, const struct item *i)
 		           (c->w.now - i->deleted_at) / NSEC_MSEC);
 }
 
+/* A later deletion of its name takes its place. A directory that is gone is judged as an item of its own. */
+static void judge_omission(struct cluster *c, struct catalog *catalog, const struct item *i)
+{
+	const struct deleters *all = c->deleters;
+	const nsec_t remembered = 2 * (nsec_t)all->keep_s * NSEC_SEC / 100 * SLOWEST_CLOCK_PERCENT;
+	struct catalog_omission o;
+	struct catalog_inode dir;
+
+	if (catalog_level(catalog) < LEVEL_OMISSIONS || i->index < catalog_omissions_from(catalog) ||
+	    !all->kept_since || i->deleted_at <= all->kept_since || c->w.now >= i->deleted_at + remembered ||
+	    !catalog_inode(catalog, i->deleted_in, &dir))
+		return;
+	for (bool more = catalog_omission_first(catalog, i->deleted_in, &o); more;
+	     more = catalog_omission_next(catalog, &o))
+		if (o.ino == i->ino || (o.index >= i->index && (!o.name[0] || strcmp(o.name, i->name) == 0)))
+			return;
+	world_fail(&c->w, "trash: %" PRIu64 " is gone, and its directory does not remember it", i->ino);
+}
+
 static void follow(struct cluster *c, struct catalog *catalog, struct item *i)
 {
 	struct catalog_deleted d = {0};
@@ -77,11 +97,14 @@ static void follow(struct cluster *c, struct catalog *catalog, struct item *i)
 		           open_at(c, catalog, i));
 	if (state == ITEM_GONE)
 		judge_end(c, i);
+	if (state == ITEM_GONE && i->state == ITEM_DELETED)
+		judge_omission(c, catalog, i);
 	if (state == ITEM_NAMED && i->state == ITEM_DELETED) {
 		i->purge_ordered = false;
 		c->met.features |= FEATURE(TRASH);
 	}
 	i->index = deleted ? d.index : i->index;
+	i->deleted_in = deleted ? d.dir : i->deleted_in;
 	if (deleted && i->deleting == 0 && d.index != i->index_then)
 		i->doubted = false;
 	i->state = state;

@@ -24,6 +24,7 @@ struct item {
 
 	enum item_state state;
 	uint64_t index;       /* of its last deletion */
+	uint64_t deleted_in;  /* the directory of that */
 	unsigned deletes, deleting; /* calls that have begun; those of them without an answer */
 	bool doubted;         /* such a call may still take effect, */
 	uint64_t index_then;  /* ... until a deletion after this one is seen */

@@ -1,6 +1,7 @@
 /* Deleted inodes and the trash. catalog_check() follows each test. */
 #include "hint-server/catalog/trash.h"
 
+#include "hint-server/catalog/omissions.h"
 #include "hint-server/catalog/projects.h"
 #include "tests/unit/catalog/world.h"
 
@@ -342,4 +343,137 @@ Test(catalog_trash, why_it_gave_way_is_told_for_a_while)
 	cr_assert(catalog_trash_from(w.cat, 0, &(struct catalog_trash){0}));
 	purge_as(0, 0, TRASH_EXPIRED, 5000 + TRASH_CAUSE_SHOWN_MS);
 	cr_assert_not(catalog_trash_from(w.cat, 0, &(struct catalog_trash){0}));
+}
+
+/* --- omissions --- */
+
+/* Its `dir` is 0 if there is none. The count has the name "". */
+static struct catalog_omission omission(uint64_t dir, const char *name)
+{
+	struct catalog_omission o;
+
+	for (bool more = catalog_omission_first(w.cat, dir, &o); more; more = catalog_omission_next(w.cat, &o))
+		if (strcmp(o.name, name) == 0)
+			return o;
+	return (struct catalog_omission){0};
+}
+
+static void pass_time(uint64_t clock)
+{
+	purge_as(0, 0, TRASH_EXPIRED, clock);
+}
+
+Test(catalog_trash, a_directory_remembers_a_purged_name_for_twice_the_time)
+{
+	delete (vm, "disk");
+	purge_as(disk, w.index, TRASH_SPACE, 5000);
+	cr_assert_eq(omission(vm, "disk").ino, disk);
+	cr_assert_eq(omission(vm, "disk").cause, TRASH_SPACE);
+	pass_time(119999);
+	cr_assert(omission(vm, "disk").dir);
+	pass_time(120000);
+	cr_assert_not(omission(vm, "disk").dir);
+}
+
+Test(catalog_trash, a_deleted_directory_forgets_nothing_and_a_restored_one_begins_again)
+{
+	delete (vm, "disk");
+	delete (FILE_ROOT, "vm");
+	purge_as(disk, w.index, TRASH_EXPIRED, 60000);
+	pass_time(1000000);
+	cr_assert_eq(restore(vm), STATUS_OK);
+	pass_time(2000000);
+	pass_time(2119999);
+	cr_assert_eq(omission(vm, "disk").cause, TRASH_EXPIRED);
+	pass_time(2120000);
+	cr_assert_not(omission(vm, "disk").dir);
+}
+
+Test(catalog_trash, a_hard_link_is_remembered_although_the_clock_jumps)
+{
+	cr_assert_eq(hard_link(w.a, disk, FILE_ROOT, "copy"), STATUS_OK);
+	cr_assert_eq(remove_name(w.a, vm, "disk", false), STATUS_OK);
+	pass_time(1000000);
+	cr_assert_eq(omission(vm, "disk").cause, OMISSION_LINKED);
+	(void)make(w.a, FILE_ROOT, "new", S_IFREG);
+	cr_assert_eq(hard_link(w.a, disk, FILE_ROOT, "second"), STATUS_OK);
+	cr_assert_eq(move(w.a, FILE_ROOT, "new", FILE_ROOT, "second", 0), STATUS_OK);
+	cr_assert_eq(omission(FILE_ROOT, "second").ino, disk);
+}
+
+Test(catalog_trash, small_files_are_counted_and_leave_room_for_a_disk)
+{
+	const unsigned named = OMISSIONS_OF_DIRECTORY_MAX / 4;
+	const uint64_t shot = take_snapshot(disk, "shot");
+	char name[16];
+
+	for (unsigned n = 0; n < 100; n++) {
+		snprintf(name, sizeof(name), "%u", n);
+		const uint64_t small = make(w.a, vm, name, S_IFDIR);
+
+		delete (vm, name);
+		purge(small);
+	}
+	delete (vm, "shot");
+	purge(shot);
+	delete (vm, "disk");
+	purge(disk);
+	cr_assert_eq(omission(vm, "").entries, 100 - named);
+	cr_assert(omission(vm, "shot").dir && omission(vm, "disk").dir);
+	delete (FILE_ROOT, "vm");
+	purge(vm);
+	cr_assert_eq(omission(FILE_ROOT, "vm").entries, 102);
+	cr_assert_not(omission(vm, "disk").dir);
+}
+
+Test(catalog_trash, of_one_name_the_latest_deletion_is_remembered)
+{
+	uint64_t later;
+
+	delete (vm, "disk");
+	later = make(w.a, vm, "disk", S_IFREG);
+	delete (vm, "disk");
+	purge(later);
+	purge(disk);
+	cr_assert_eq(omission(vm, "disk").ino, later);
+}
+
+Test(catalog_trash, what_was_not_to_be_kept_is_no_omission)
+{
+	cr_assert_eq(discard(disk, 0, false), STATUS_OK);
+	delete (vm, "disk");
+	cr_assert_not(omission(vm, "disk").dir);
+}
+
+Test(catalog_trash, when_it_is_off_only_a_deleted_directory_remembers)
+{
+	const uint64_t late = make(w.a, vm, "late", S_IFREG);
+
+	(void)make(w.a, vm, "early", S_IFREG);
+	set_trash(0);
+	delete (vm, "early");
+	cr_assert_eq(remove_name(w.a, vm, "late", false), STATUS_OK);
+	cr_assert_eq(remove_name(w.a, vm, "disk", false), STATUS_OK);
+	delete (FILE_ROOT, "vm");
+	cr_assert_eq(gone(late), STATUS_OK);
+	cr_assert_not(omission(vm, "early").dir);
+	cr_assert_eq(omission(vm, "late").cause, OMISSION_TRASH_OFF);
+}
+
+Test(catalog_omissions, they_begin_with_their_level, .init = world_setup, .fini = world_teardown)
+{
+	struct msg level = {.type = MSG_TYPE_op_level, .level = LEVEL_TRASH, .op_level.level = LEVEL_TRASH};
+	uint64_t dir;
+
+	cr_assert_eq(apply(&level), STATUS_OK);
+	set_trash(60);
+	vm = make(w.a, FILE_ROOT, "vm", S_IFDIR);
+	disk = make(w.a, vm, "disk", S_IFREG);
+	delete (vm, "disk");
+	delete (FILE_ROOT, "vm");
+	purge(disk);
+	level.level = level.op_level.level = LEVEL_OMISSIONS;
+	cr_assert_eq(apply(&level), STATUS_OK);
+	cr_assert_not(catalog_omissions_next_dir(w.cat, 0, &dir));
+	cr_assert_gt(catalog_omissions_from(w.cat), deleted(vm).index);
 }

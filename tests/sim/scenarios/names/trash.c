@@ -407,6 +407,16 @@ static uint64_t listed(struct cluster *c, project_t member_of, size_t *n)
 	return sum;
 }
 
+static size_t omissions_listed(struct cluster *c, project_t member_of)
+{
+	LOCAL_ARENA(arena);
+	struct admin_call call = {.ctx = stage_need_leader(c)->hint, .arena = &arena, .asker = member_of};
+	struct omission_page page = {0};
+
+	trash_run_omissions(&call, &(struct trash_query){.path = ""}, &page);
+	return page.omissions.n;
+}
+
 void scenario_trash_projects(struct cluster *c)
 {
 	project_t project[3] = {0};
@@ -439,6 +449,9 @@ void scenario_trash_projects(struct cluster *c)
 	if (!inode_of(c, ino[0]).kept || inode_of(c, ino[1]).fields.nlink != 1 ||
 	    inode_of(c, ino[2]).fields.ino)
 		world_fail(&c->w, "P11: members' orders reach other projects, or not their own");
+	if (omissions_listed(c, project[1]) != 0 || omissions_listed(c, project[2]) != 1 ||
+	    omissions_listed(c, 0) != 1)
+		world_fail(&c->w, "P11: a member sees the omissions of another project, or not its own");
 	set_trash(c, 0);
 	stage_end(c);
 }
