@@ -23,9 +23,12 @@ static struct notify_event_list with_backlog(const struct notify_event_list *eve
 {
 	struct notify_event_list all = {0};
 
-	for (size_t i = 0; backlog && i < backlog->events.n; i++)
-		if (!MAP_FIND(events, backlog->events.at[i]->key))
-			LIST_APPEND(ctl_arena(), &all, backlog->events.at[i]);
+	for (size_t i = 0; backlog && i < backlog->events.n; i++) {
+		struct notify_event *missed = backlog->events.at[i];
+
+		if (!MAP_FIND(events, missed->key))
+			LIST_APPEND(ctl_arena(), &all, missed);
+	}
 	FOR_EACH_IN(e, events)
 		LIST_APPEND(ctl_arena(), &all, arena_dup(ctl_arena(), e, sizeof(*e)));
 	return all;

@@ -85,6 +85,11 @@ def page_is_lost(cluster):
     status, _ = rings(cluster, "Critical", "pages-lost", f"/{name}")
     said = [p["text"] for p in status["problems"] if p["code"] == "pages-lost"]
     expect(said == [f"/{name} has pages that are bad on every replica, the first at byte {7 * PAGE}"], said)
+    spoiled[0].kill()
+    wait_for("the leader to miss that disk's reports", lambda: not any(
+        s["up"] for s in json.loads(cluster.distcloud("--json", "top"))["servers"] if s["id"] == spoiled[0].id), 60, 0.3)
+    expect(any(p["code"] == "pages-lost" for p in cluster.status()["problems"]), "the page is mended by the death of a disk")
+    spoiled[0].start()
     os.unlink(f"{cluster.mount(cluster.sites[0])}/{name}")
 
 
