@@ -145,10 +145,32 @@ static void judge_shrinking(struct tracked_problem *problem, int64_t now, int64_
 	problem->lowerings++;
 }
 
+static bool differ_in_words(const char *a, const char *b)
+{
+	for (;; a++, b++) {
+		a += strspn(a, "0123456789");
+		b += strspn(b, "0123456789");
+		if (*a != *b || !*a)
+			return *a != *b;
+	}
+}
+
+/* As many guests may lack a backup for a worse reason, such as a lost target. Only a run changes the text. */
+static bool has_new_reason(struct tracked_problem *problem)
+{
+	if (problem_code_named(problem->code) != PROBLEM_GUEST_BACKUP_FAILED)
+		return false;
+	if (!problem->has.told_text || !problem->open || problem->more != problem->most)
+		FIELD_SET(problem, told_text, problem->text);
+	return differ_in_words(problem->told_text, problem->text);
+}
+
 bool growth_is_due(struct tracked_problem *problem, int64_t now, int64_t minute)
 {
+	const bool is_news = has_new_reason(problem) || problem->more > problem->most;
+
 	judge_shrinking(problem, now, minute);
-	if (!problem->open || !problem->there || problem->more <= problem->most) {
+	if (!problem->open || !problem->there || !is_news) {
 		FIELD_CLEAR(problem, grown);
 		return false;
 	}

@@ -162,12 +162,16 @@ static void tell_begin(struct tracked_problem *problem, int64_t after, int64_t n
 {
 	struct notify_event *e = watch_event(problem, EVENT_BEGAN, after);
 
-	FIELD_SET(e, earliest, problem->earliest);
+	/* The marks tell sizes apart, but not reasons. */
+	if (!problem->open || problem->more > problem->most)
+		FIELD_SET(e, earliest, problem->earliest);
 	LIST_APPEND(ctl_arena(), events, e);
 	problem->open = true;
 	problem->told = now;
 	FIELD_SET(problem, most, problem->more);
 	FIELD_CLEAR(problem, grown);
+	if (problem->has.told_text)
+		problem->told_text = problem->text;
 }
 
 /* One that fails for good must not hide that others have joined it. */

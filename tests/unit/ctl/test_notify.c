@@ -378,7 +378,7 @@ Test(notify, every_problem_that_counts_things_is_told_when_they_become_more)
 		BY_DETAIL(CLOCK_SKEW, "server 11 (6 s ahead)", "server 11 (9 s ahead)",
 	                  "servers 11 (6 s ahead), 21 (7 s behind)"),
 		{{PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm"},
-	         {PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm", .detail = "x"},
+	         {PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm", .detail = "7"},
 	         {PROBLEM_GUEST_BACKUP_FAILED, .name = "/vm", .more = 1}},
 	};
 
@@ -391,6 +391,17 @@ Test(notify, every_problem_that_counts_things_is_told_when_they_become_more)
 			cr_assert_eq(w.mails, 1 + step / 2, "row %u, step %u: %s", k, step, w.sent);
 		}
 	}
+}
+
+Test(notify, a_backup_that_fails_for_a_new_reason_is_told_once)
+{
+	HAVE(GUEST_BACKUP_FAILED, .name = "/vm", .more = 1, .detail = "9 MiB are free");
+	pass(60);
+	w.problem[0].detail = "12 MiB are free";
+	pass(60);
+	w.problem[0].detail = "the target is gone";
+	pass(600);
+	cr_assert_str_eq(w.sent, "15:1 began guest-backup-failed;135:1 began guest-backup-failed;");
 }
 
 Test(notify, growth_is_told_whichever_culprit_the_status_names)
