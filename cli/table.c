@@ -69,6 +69,7 @@
 	ROW(backup_run, TASK_DISASTERS) \
 	ROW(backup_schedule, TASK_DISASTERS) \
 	ROW(backup_unschedule, TASK_DISASTERS) \
+	ROW(backup_jobs, TASK_DISASTERS) \
 	ROW(backup_list, TASK_DISASTERS) \
 	ROW(backup_verify, TASK_DISASTERS) \
 	ROW(backup_prune, TASK_DISASTERS) \

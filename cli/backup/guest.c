@@ -1,4 +1,5 @@
 /* One run of one guest: its snapshot, the exports, and the manifest. */
+#include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
 #include "common/wire/inventory.h"
@@ -495,6 +496,8 @@ static void finish(struct backup *b)
 	const struct manifest *m = &b->run->m;
 
 	tell_result(b);
+	if (!last_backup_note(b->guest, m))
+		paths_append(&b->row->warnings, last_failure());
 	if (!guest_release(b->guest, m->mark, m->run) ||
 	    (b->last && strcmp(b->last->m.mark, m->mark) != 0 && !held_remove(b->guest, b->old.name)))
 		paths_append(&b->row->warnings, last_failure());

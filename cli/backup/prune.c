@@ -3,6 +3,7 @@
  * A run compares its own chain with the snapshot before it deletes. Here the runs that stay are verified
  * instead. The target is not locked while the question waits, so the plan is made again afterwards, and only
  * what is in both plans is deleted. */
+#include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
 #include "common/base/clock.h"
@@ -224,8 +225,10 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 	struct prune p = {.ctl = c, .target = {.fd = -1, .lock = -1}};
 	const enum ctl_exit code = prune(&p, given);
 
-	if (p.has_checked)
+	if (p.has_checked) {
 		records_note_damage(c, &p.target);
+		last_backups_withdraw(c, &p.target, NULL);
+	}
 	target_detach(&p.target);
 	return code;
 }

@@ -1,4 +1,5 @@
 /* backup restore. The files are written in a directory that nobody else can enter, and get their names last. */
+#include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
 #include <sys/statvfs.h>
@@ -390,8 +391,10 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 	if (target_attach(given, TARGET_GLANCE, &t))
 		(void)target_each(&t, c->arguments[1], restore_guest, &r);
 	shut(r.chain_locks);
-	if (r.has_found_damage)
+	if (r.has_found_damage) {
 		records_note_damage(c, &t);
+		last_backups_withdraw(c, &t, NULL);
+	}
 	shut(r.stage);
 	shut(r.dir);
 	mem_free(r.config);

@@ -1,4 +1,5 @@
 /* backup run: the guests of a job, one after the other, and its result. */
+#include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
 #include "cli/snapshots/apart.h"
@@ -379,6 +380,8 @@ static enum ctl_exit run_job(const struct ctl *c, const char *dir, const struct 
 		code = conclude(&j, j.warning ? CTL_DEGRADED : CTL_OK, j.warning);
 	else
 		code = conclude(&j, CTL_FAILED, arena_text(ctl_arena(), last_failure()));
+	if (j.night.time_ms > 0 && code == CTL_FAILED)
+		last_backups_withdraw(c, &j.target, NULL);
 	if (j.night.time_ms > 0 && j.settings.verify_every_s > 0)
 		LIST_NEW(ctl_arena(), &all->to_verify, arena_text(ctl_arena(), j.target.path),
 		         j.settings.verify_every_s);

@@ -1,4 +1,5 @@
 /* backup verify, by hand and by a job. It needs no cluster. */
+#include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
 #include "common/base/clock.h"
@@ -99,6 +100,8 @@ static struct verdict verify_target(const struct ctl *c, const struct target *t,
 		paths_append(&all.verdict.faults, last_failure());
 	if (all.has_changed || all.verdict.damaged.n > 0)
 		records_note_damage(c, t);
+	if (all.verdict.damaged.n > 0)
+		last_backups_withdraw(c, t, &all.verdict);
 	return all.verdict;
 }
 

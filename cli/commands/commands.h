@@ -19,6 +19,9 @@ void ctl_add_bad_pages(struct ctl *c, struct cluster_status *status, uint64_t on
 char *ctl_voter_sections(const struct config *c, const struct cluster_status *status, server_id_t id,
                          const char *addr);
 
+/* --- guests_print.c --- */
+void guests_print_status(const struct cluster_status *status); /* its line, if there is a guest or a job */
+
 /* --- may_stop.c --- */
 /* Whether that entry of the status' servers may be stopped now, by its problems. *why is a sentence;
  * mem_free() it. */

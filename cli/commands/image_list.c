@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 static const struct command_option option_machine = {.name = "machine", .has_value = true};
+static const struct command_option option_no_backup = {.name = "no-backup"};
 static const struct command_option option_site = {.name = "site", .has_value = true};
 static const struct command_option option_sort = {.name = "sort", .has_value = true};
 
@@ -117,6 +118,22 @@ static bool choose(struct ctl *c, struct image_row_list *rows)
 		fail("no site is called %s%s", ctl_shown(choice.site),
 		     ctl_member_of(c) ? "" : "; see distcloud site list");
 	return choice.machine_known && choice.site_known;
+}
+
+/* An empty list must not come from a leader that knows nothing of backups. */
+static bool keep_without_backup(struct image_row_list *rows)
+{
+	const struct image_row_list all = *rows;
+
+	*rows = (struct image_row_list){0};
+	FOR_EACH_IN(row, &all) {
+		if (row->state == IMAGE_NAMED && !row->has.backup)
+			return fail("the leader runs an earlier release, which does not tell of backups; see "
+			            "distcloud upgrade");
+		if (row->state == IMAGE_NAMED && row->backup.state != BACKUP_FRESH)
+			LIST_APPEND(ctl_arena(), rows, row);
+	}
+	return true;
 }
 
 /* --- order and sums --- */
@@ -239,6 +256,18 @@ static const char *cell_schedules(const void *row)
 	return text ? text : "-";
 }
 
+static const char *cell_backup(const void *row)
+{
+	const struct image_row *r = row;
+	const char *state = r->has.backup ? FIELD_TEXT_OF(image_backup, &r->backup, state) : "-";
+
+	if (!r->backup.has.age_s)
+		return state;
+	return r->backup.state == BACKUP_FRESH
+	               ? age_text(AGE_COMPACT, r->backup.age_s)
+	               : cell_printf("%s:%s", age_text(AGE_COMPACT, r->backup.age_s), state);
+}
+
 static const char *cell_machine(const void *row)
 {
 	const struct image_row *r = row;
@@ -278,6 +307,7 @@ static const struct table_column columns[] = {
 	{"THEY HOLD", 10, 2, CELL_SIZE(image_row, snapshot_bytes)},
 	{"DURABILITY", -10, 1, CELL(image_row, durability), .grows = true},
 	{"SCHEDULE", -9, 1, .cell = cell_schedules, .grows = true},
+	{"BACKUP", -6, 1, .cell = cell_backup, .grows = true},
 	{"MACHINE", -12, 1, .cell = cell_machine, .grows = true},
 	{"HELD", -6, 1, CELL(image_row, held), .grows = true},
 	{"ORIGIN", -6, 2, .cell = cell_origin, .grows = true},
@@ -285,15 +315,30 @@ static const struct table_column columns[] = {
 	{0},
 };
 
-static void print_list(const struct image_listing *list)
+/* A leader of an earlier release tells nothing for the column of backups. */
+static void print_table(const struct image_row_list *rows)
+{
+	struct table_column chosen[ARRAY_LEN(columns)];
+	bool has_backups = false;
+	size_t n = 0;
+
+	FOR_EACH_IN(row, rows)
+		has_backups |= row->has.backup;
+	for (size_t i = 0; i < ARRAY_LEN(columns); i++)
+		if (has_backups || columns[i].cell != cell_backup)
+			chosen[n++] = columns[i];
+	table_print_list(chosen, rows);
+}
+
+static void print_list(const struct image_listing *list, bool no_backup)
 {
 	bool old = false;
 
 	if (list->images.n == 0) {
-		puts("no images");
+		puts(no_backup ? "no images without a fresh backup" : "no images");
 		return;
 	}
-	table_print_list(columns, &list->images);
+	print_table(&list->images);
 	FOR_EACH_IN(row, &list->images)
 		old |= row->may_be_old;
 	printf("\ntogether %s, and %s more for snapshots and clones\n", ctl_size_text(list->own_bytes),
@@ -305,11 +350,13 @@ static void print_list(const struct image_listing *list)
 static enum ctl_exit run(struct ctl *c, const char *given)
 {
 	const char *order = ctl_value(c, &option_sort);
+	const bool no_backup = ctl_has(c, &option_no_backup);
 	struct image_listing list = {0};
 	enum ctl_exit code = CTL_OK;
 	uint64_t too_long = 0;
 
-	if (!ask_all(c, given, &list.images, &too_long) || !choose(c, &list.images))
+	if (!ask_all(c, given, &list.images, &too_long) || !choose(c, &list.images) ||
+	    (no_backup && !keep_without_backup(&list.images)))
 		return CTL_FAILED;
 	update_from_holders(c, &list.images);
 	add_sums(&list);
@@ -317,7 +364,7 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 	if (c->json)
 		code = PRINT_JSON(image_listing, &list);
 	else
-		print_list(&list);
+		print_list(&list, no_backup);
 	if (too_long)
 		ctl_warn("warning: paths of over 4095 bytes are left out, with all below them: %" PRIu64,
 		         too_long);
@@ -333,11 +380,12 @@ static const char *check(const struct ctl *c)
 }
 
 static const char help[] =
-	"usage: distcloud image list [--machine NAME] [--site NAME] [--sort path|space] [DIR]\n\n"
+	"usage: distcloud image list [--machine NAME] [--site NAME] [--no-backup] [--sort path|space] [DIR]\n\n"
 	"Lists the files in and below DIR, or all, but for snapshots: the size, the space of the file itself\n"
-	"and what its snapshots hold, its durability and schedules, the machine that wrote it last, whether\n"
-	"that still holds it, and a clone's origin. The trash and deleted templates have rows too.\n"
-	"--machine and --site choose by the last writer, also if that is dead.\n\n"
+	"and what its snapshots hold, its durability and schedules, the age of its last backup, the machine\n"
+	"that wrote it last, whether that still holds it, and a clone's origin. The trash and deleted\n"
+	"templates have rows too. --machine and --site choose by the last writer, also if that is dead.\n"
+	"--no-backup chooses the files without a complete backup of the last 36 hours.\n\n"
 	"It recalls no lease, so it disturbs no guest. A * marks older figures, of a file whose host does\n"
 	"not tell the present ones. DIR as the PATH of file show.\n";
 
@@ -347,7 +395,7 @@ const struct command command_image_list = {
 	.summary = "the images, their space, and the machines that use them",
 	.help = help,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_machine, &option_site, &option_sort),
+	.options = OPTIONS(&option_machine, &option_site, &option_no_backup, &option_sort),
 	.check = check,
 	.results = RESULT(image_listing),
 	.run = run,

@@ -1,5 +1,6 @@
 #include "cli/commands/project.h"
 
+#include "cli/commands/commands.h"
 #include "cli/commands/durability.h"
 #include "cli/trash/trash.h"
 
@@ -125,6 +126,7 @@ void project_print_status(const struct cluster_status *status)
 		printf("problem:  %s: %s\n", one->text, one->remedy);
 	FOR_EACH_IN(one, &status->warnings)
 		printf("warning:  %s\n", one);
+	guests_print_status(status);
 	durability_print_status(status);
 	trash_print_status(status);
 	project_print(&status->project);

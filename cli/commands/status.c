@@ -209,7 +209,6 @@ static void print_remedies(const struct cluster_status *status)
 static void print_backup(const struct cluster_status *status)
 {
 	const struct catalog_copies *b = &status->backup;
-	const uint64_t guests = status->guest_backups.guests, jobs = status->guest_backups.jobs;
 
 	if (b->time_ms)
 		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
@@ -217,9 +216,7 @@ static void print_backup(const struct cluster_status *status)
 		       b->copies, b->core_servers);
 	else if (status->has.backup)
 		puts("backup:   no core server has a backup of the catalog yet");
-	if (status->has.guest_backups)
-		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
-		       guests, guests == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
+	guests_print_status(status);
 }
 
 static void print_status(const struct cluster_status *status)

@@ -4,6 +4,7 @@
 #include "common/wire/snapshot.h"
 #include "hint-server/admin/private.h"
 #include "hint-server/catalog/inventory.h"
+#include "hint-server/catalog/last_backups.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/catalog/projects.h"
 
@@ -23,6 +24,9 @@ struct page {
 	struct image_page *out;
 	size_t path_bytes;
 	struct tree_walk walk;
+	uint64_t now_ms; /* by the cluster's clock */
+	struct known_jobs jobs;
+	struct dir_backups backups; /* of the last file's directory */
 };
 
 static bool is_full(struct page *p)
@@ -42,11 +46,25 @@ static size_t path_bytes(struct page *p, const char *path)
 	return path ? json_string_length(arena_take_json(p->arena, admin_path(path))) : 0;
 }
 
+static void add_backup(struct page *p, struct image_row *row, uint64_t dir)
+{
+	struct file_backup last;
+
+	if (p->backups.dir != dir)
+		catalog_dir_backups(p->h->catalog, &p->jobs, dir, p->now_ms, &p->backups);
+	last = dir_backups_of(&p->backups, row->ino);
+	FIELD_SET(row, backup, ((struct image_backup){.state = last.state, .time_ms = last.time_ms}));
+	if (last.time_ms)
+		FIELD_SET(&row->backup, age_s, (p->now_ms - MIN(p->now_ms, last.time_ms)) / 1000);
+}
+
 static void add(struct page *p, const struct catalog_inode *i, const struct image_name *name)
 {
 	struct image_row *row = LIST_NEW(p->arena, &p->out->images, 0);
 
 	image_describe(p->h, p->arena, i, name, row);
+	if (name)
+		add_backup(p, row, name->dir);
 	p->path_bytes += path_bytes(p, row->path) + path_bytes(p, row->former_path) +
 	                 path_bytes(p, row->needed_by) + path_bytes(p, row->origin.path);
 }
@@ -146,6 +164,8 @@ bool images_run(struct admin_call *call, const struct image_query *in, struct im
 	p->out = out;
 	if (!find_top(call, p, in->has.path ? in->path : NULL))
 		return false;
+	p->now_ms = 1000 * clocks_time_s(p->h);
+	catalog_known_jobs(p->h->catalog, file_project(p->top.fields.ino), &p->jobs);
 	p->until = hint_now(p->h) + PAGE_FOR;
 	if (is_image(&p->top))
 		add_top(p);

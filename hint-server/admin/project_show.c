@@ -199,6 +199,7 @@ bool project_status(struct admin_call *call, struct cluster_status *out)
 	health_judge_local(h, root, number);
 	health_judge_snapshots(h, root, number);
 	health_judge_backups(h, root, number);
+	health_count_guests(h, root, number, FILES_COUNTED_MAX);
 	health_judge_trash(h, root, number, FILES_COUNTED_MAX);
 	warn(h, &p, root, true);
 	warn(h, &p, root, false);

@@ -12,7 +12,7 @@ dc_library(dc_catalog
 	leases/reclaimable_locks.c leases/uses.c
 	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c
 	names/op_xattr.c names/schedules.c
-	names/backup_jobs.c
+	names/backup_jobs.c last_backups.c
 	snapshots/op_fence.c snapshots/op_snapshot.c snapshots/q_base.c
 	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_drill.c servers/op_identity.c
 	servers/op_level.c servers/op_restore.c servers/op_session.c servers/op_timeline.c servers/op_token.c

@@ -239,6 +239,7 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		health_judge_local(h, status, 0);
 		health_judge_snapshots(h, status, 0);
 		health_judge_backups(h, status, 0);
+		health_count_guests(h, status, 0, files_max);
 		health_judge_pages(h, status);
 		health_judge_scrubs(h, status);
 		health_judge_stalls(h, status);

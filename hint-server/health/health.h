@@ -43,6 +43,10 @@ bool health_rollback_interrupted(struct hint *h, uint64_t ino);
 /* Also adds "guest_backups", if there is a job. */
 void health_judge_backups(struct hint *h, struct cluster_status *status, project_t project);
 
+/* --- health_coverage.c; likewise --- */
+/* Adds "guests", unless the first count of a large tree is still going on. */
+void health_count_guests(struct hint *h, struct cluster_status *status, project_t project, unsigned files_max);
+
 /* --- health_rebuild.c --- */
 void health_judge_rebuilds(struct hint *h, struct cluster_status *status);
 

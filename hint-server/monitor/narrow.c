@@ -99,6 +99,7 @@ void view_narrow(struct view *v, project_t project)
 	v->summary.local_groups = 0;
 	v->summary.drills = (struct summary_drills){0};
 	v->summary.datastore = (struct summary_datastore){0};
+	v->summary.guests = (struct summary_guests){0};
 	v->summary.listed = v->summary.warnings = v->summary.rebuilds = v->warnings = (struct checks){0};
 	v->waiting = false;
 	if (v->state == VIEW_WELL && warns) /* perhaps of other projects */

@@ -226,6 +226,11 @@ static struct overview_summary summary_of(const struct summary *s, struct arena 
 			.stall_ms = d->stall_ms, .recovery_ms = d->recovery_ms};
 	if (s->datastore.known)
 		add_datastore(&s->datastore, a, &out);
+	if (s->guests.known)
+		FIELD_SET(&out, guests,
+		          ((struct overview_guests){.count = s->guests.count, .fresh = s->guests.fresh}));
+	if (s->guests.has_oldest)
+		FIELD_SET(&out.guests, oldest_age_s, s->guests.oldest_age_s);
 	add_checks(&s->listed, a, &out.problems);
 	add_sentences(&s->warnings, a, &out.warnings);
 	add_sentences(&s->rebuilds, a, &out.rebuilds);

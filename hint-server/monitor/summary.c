@@ -95,6 +95,15 @@ static void code_datastore(struct coder *c, struct summary_datastore *d)
 	}
 }
 
+static void code_guests(struct coder *c, struct summary_guests *g)
+{
+	code_flag(c, &g->known);
+	code_flag(c, &g->has_oldest);
+	code_number(c, &g->count);
+	code_number(c, &g->fresh);
+	code_number(c, &g->oldest_age_s);
+}
+
 static void code_entry(struct coder *c, struct roster_entry *e)
 {
 	code_id(c, &e->id);
@@ -256,6 +265,10 @@ void summary_write(struct coder *c, const struct cluster_status *status, unsigne
 		return;
 	take_rebuilds(&s.rebuilds, status);
 	code_checks(c, &s.rebuilds);
+	s.guests = (struct summary_guests){status->has.guests, status->guests.has.oldest_age_s,
+	                                   status->guests.count, status->guests.fresh,
+	                                   status->guests.oldest_age_s};
+	code_guests(c, &s.guests);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -276,6 +289,8 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 			code_datastore(&c, &out->datastore);
 		if (c.in.left > 0)
 			code_checks(&c, &out->rebuilds);
+		if (c.in.left > 0)
+			code_guests(&c, &out->guests);
 	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
 		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
 	}

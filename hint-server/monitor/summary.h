@@ -48,6 +48,11 @@ struct summary_datastore {
 	} schedule[SUMMARY_SCHEDULES_MAX];
 };
 
+struct summary_guests {
+	bool known, has_oldest;
+	uint64_t count, fresh, oldest_age_s;
+};
+
 struct summary {
 #define X(name) uint64_t name;
 	SUMMARY_NUMBERS(X)
@@ -55,6 +60,7 @@ struct summary {
 	uint64_t local_groups, local_waiting, local_behind_ms; /* of local durability; sent with the checks */
 	struct summary_drills drills;                          /* likewise */
 	struct summary_datastore datastore;
+	struct summary_guests guests;
 	char safety[400]; /* what the next failure would cost */
 	struct checks listed;   /* the problems, with one for a dead machine or site */
 	struct checks warnings;

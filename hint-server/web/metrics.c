@@ -268,6 +268,17 @@ static void put_datastore(struct out *o, const struct summary_datastore *d)
 	single(o, "trash_bytes", d->trash_bytes, "Their data, without its copies.");
 }
 
+static void put_guests(struct out *o, const struct summary_guests *g)
+{
+	if (!g->known)
+		return;
+	single(o, "guests", g->count, "Directories that have disks, whether a backup job covers them or not.");
+	single(o, "guests_backed_up", g->fresh, "Those with a complete backup of the last 36 hours.");
+	number_family(o, "guest_backup_oldest_seconds", "Age of the oldest last backup, fresh or not.");
+	if (g->has_oldest)
+		sample(o, (double)g->oldest_age_s);
+}
+
 static void put_drills(struct out *o, const struct summary_drills *d)
 {
 	single(o, "drill_scheduled", d->scheduled, "1 if drills run by calendar.");
@@ -332,6 +343,7 @@ static void put_cluster(struct out *o)
 	single(o, "catalog_limit_bytes", s->catalog_bytes, "The size that the catalog may reach.");
 	put_drills(o, &s->drills);
 	put_datastore(o, &s->datastore);
+	put_guests(o, &s->guests);
 }
 
 /* --- problems --- */

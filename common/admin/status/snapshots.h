@@ -53,4 +53,10 @@ SCHEMA(backup_job_record, BACKUP_JOB_RECORD_FIELDS);
 	X(NUMBER, jobs) \
 	X(NUMBER, guests, DOC("of their last runs"))
 SCHEMA(status_guest_backups, STATUS_GUEST_BACKUPS_FIELDS);
+
+#define STATUS_GUESTS_FIELDS(X) \
+	X(NUMBER, count, DOC("also those that no job covers")) \
+	X(NUMBER, fresh, DOC("those whose files all have a complete backup of the last 36 hours")) \
+	X(NUMBER, oldest_age_s, OPTIONAL, DOC("of the oldest last backup, fresh or not"))
+SCHEMA(status_guests, STATUS_GUESTS_FIELDS);
 /* clang-format on */

@@ -226,6 +226,7 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(TEXT, tls, OPTIONAL, DOC("off, offered or demanded")) \
 	X(OBJECT(status_snapshots), snapshots, OPTIONAL, ISOLATED, DOC("from level 27 on")) \
 	X(OBJECT(status_guest_backups), guest_backups, OPTIONAL, ISOLATED, DOC("if there is a nightly job")) \
+	X(OBJECT(status_guests), guests, OPTIONAL, ISOLATED, DOC("once the leader has counted them")) \
 	X(NUMBER, trash_keep_s, JSON_KEY("trash.keep_s"), OPTIONAL, DOC("from level 28 on; 0 if it is off")) \
 	X(NUMBER, trash_entries, JSON_KEY("trash.entries"), OPTIONAL) \
 	X(NUMBER, trash_bytes, JSON_KEY("trash.bytes"), OPTIONAL) \

@@ -1,6 +1,7 @@
 /* The verb that lists the files of a tree, and then those that were deleted in it, a page at a time. */
 #pragma once
 
+#include "common/admin/backup_state.h"
 #include "common/admin/verb.h"
 
 /* clang-format off */
@@ -12,6 +13,10 @@ SCHEMA_ENUM(image_state, IMAGE_STATE_UNKNOWN, IMAGE_STATES);
 SCHEMA(image_origin, IMAGE_ORIGIN_FIELDS);
 #define IMAGE_SCHEDULE_FIELDS(X) X(TEXT, every) X(NUMBER, keep) X(TEXT, state)
 SCHEMA(image_schedule, IMAGE_SCHEDULE_FIELDS);
+#define IMAGE_BACKUP_FIELDS(X) \
+	X(ENUM(backup_state), state) \
+	X(NUMBER, time_ms, OPTIONAL, DOC("of its snapshot")) X(NUMBER, age_s, OPTIONAL)
+SCHEMA(image_backup, IMAGE_BACKUP_FIELDS);
 #define IMAGE_GROUP_FIELDS(X) X(NUMBER, ino) X(NUMBER, lag_ms) X(NUMBER, takeover_s)
 SCHEMA(image_group, IMAGE_GROUP_FIELDS);
 #define IMAGE_LOG_FIELDS(X) X(TEXT, home) X(FLAG, waits)
@@ -28,6 +33,7 @@ SCHEMA(image_user, IMAGE_USER_FIELDS);
 	X(FLAG, may_be_old) X(FLAG, damaged) \
 	X(OBJECT(image_origin), origin, OPTIONAL) \
 	X(LIST(image_schedule), schedules) \
+	X(OBJECT(image_backup), backup, OPTIONAL, DOC("the last one of a named file, from 0.5.0 on")) \
 	X(TEXT, durability) \
 	X(OBJECT(image_group), group, OPTIONAL) \
 	X(OBJECT(image_log), log, OPTIONAL, DOC("its intent log")) \

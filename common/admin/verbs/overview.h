@@ -69,6 +69,8 @@ SCHEMA(overview_trash, OVERVIEW_TRASH_FIELDS);
 SCHEMA(overview_schedule, OVERVIEW_SCHEDULE_FIELDS);
 #define OVERVIEW_SCHEDULES_FIELDS(X) X(NUMBER, count) X(NUMBER, unlisted) X(LIST(overview_schedule), attention)
 SCHEMA(overview_schedules, OVERVIEW_SCHEDULES_FIELDS);
+#define OVERVIEW_GUESTS_FIELDS(X) X(NUMBER, count) X(NUMBER, fresh) X(NUMBER, oldest_age_s, OPTIONAL)
+SCHEMA(overview_guests, OVERVIEW_GUESTS_FIELDS);
 
 #define OVERVIEW_SUMMARY_FIELDS(X) \
 	X(NUMBER, leader) X(NUMBER, margin) \
@@ -77,6 +79,7 @@ SCHEMA(overview_schedules, OVERVIEW_SCHEDULES_FIELDS);
 	X(OBJECT(overview_space), space, OPTIONAL, DOC("from level 28 on")) \
 	X(OBJECT(overview_trash), trash, OPTIONAL, DOC("from level 28 on")) \
 	X(OBJECT(overview_schedules), schedules, OPTIONAL, DOC("of snapshots, from level 28 on")) \
+	X(OBJECT(overview_guests), guests, OPTIONAL, DOC("as in the status, from level 29 on")) \
 	X(NUMBER, problem_count) X(NUMBER, problems_unlisted, DEFAULTED) X(LIST(overview_check), problems) \
 	X(TEXTS, warnings) X(TEXTS, rebuilds, OPTIONAL, DOC("those that have not begun, from level 29 on"))
 SCHEMA(overview_summary, OVERVIEW_SUMMARY_FIELDS);

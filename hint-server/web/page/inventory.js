@@ -1,4 +1,4 @@
-// What the cluster has: machines, disks and usable space, and the state of scrubs, schedules and the trash.
+// What the cluster has: machines, disks and usable space, and the state of scrubs, schedules, backups and the trash.
 import { bytes, day, html, period, plural, rate, show, spaceOf, svg, table, time, usage } from "./format.js";
 
 const bad = (words) => html("strong", {}, words);
@@ -105,6 +105,14 @@ function saySchedules({ count, attention, unlisted }) {
     ...(unlisted ? [html("li", {}, "more, which distcloud status lists")] : []))];
 }
 
+function sayBackups({ count, fresh, oldest_age_s: oldest }) {
+  if (!count) return ["There is no guest."];
+  const words = `${fresh} of ${plural(count, "guest")} ${fresh === 1 ? "has" : "have"} a fresh backup.`;
+  return [fresh < count ? bad(`! ${words}`) : words,
+    oldest === undefined ? "" : ` The oldest last backup is ${period(oldest)} old.`,
+    ...(fresh < count ? [html("small", {}, "distcloud image list --no-backup names the disks that have none.")] : [])];
+}
+
 function sayTrash({ keep_s: keep, entries, bytes: size }) {
   const content = `${entries} ${entries === 1 ? "entry" : "entries"} with ${bytes(size)}.`;
   if (!keep) return [entries ? `Off. It still has ${content}` : "Off: a deleted file is gone at once."];
@@ -119,5 +127,7 @@ export function showInventory(view) {
   show("space", ...(view.space ? saySpace(view.space, disks) : unknown));
   show("scrubs", ...(sayScrubs(disks.filter((disk) => !disk.drained)) ?? unknown));
   show("schedules", ...(view.schedules ? saySchedules(view.schedules) : unknown));
+  show("backups", ...(view.guests ? sayBackups(view.guests)
+    : view.led ? ["Not known before the upgrade is finished and the leader has counted the guests."] : unknown));
   show("trash", ...(view.trash ? sayTrash(view.trash) : unknown));
 }

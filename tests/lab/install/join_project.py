@@ -49,6 +49,11 @@ def sees_its_own(first, member):
                           ("why /datastore/own", "/geo/own"), ("file show /geo/own", "/geo/own")):
         said = member.says(f"distcloud --json {command}", word, well=(0, 1))
         expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
+    first.run("cd /datastore; touch bio/disk.raw geo/disk.raw; sync bio geo")
+    counts = [host.json("status")["guests"]["count"] for host in (first, member)]
+    expect(counts[0] > counts[1] == 1, f"a member counts only its own guests: {counts}")
+    expect(member.json("backup jobs") == [], "a member has jobs")
+    first.run("rm /datastore/*/disk.raw")
     member.run("dd if=/dev/urandom of=/datastore/closed bs=12345 count=1 conv=fsync")
     member.soon_says("distcloud --json image list /datastore/closed", '"size": 12345', '"may_be_old": false')
     member.run("rm /datastore/closed")

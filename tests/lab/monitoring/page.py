@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The page in headless Chromium, while a site is cut off and comes back. History and incidents survive a restart.
-It lists machines and disks, and tells of space, scrubs, schedules and the trash.
+It lists machines and disks, and tells of space, scrubs, schedules, backups and the trash.
 
 usage: page.py BINDIR DIRECTORY
 SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/pictures/page.png is its cut-wide.png.
@@ -18,6 +18,7 @@ import time
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.monitoring.browser import Browser
 from lab.monitoring.watching import PORT, Writer, cut_off, expect, host, need, request, serve_http
+from lab.snapshots.backing_up import backup
 from cluster import Cluster, main_guard, wait_for
 from isolate import libc_call
 
@@ -130,6 +131,16 @@ def trash(cluster, browser):
     shows(browser, "#trash", "1 entry with 3 MiB.")
     metrics = request(host(cluster.of("hint")[1]), "/metrics")[1]
     expect("\ndistcloud_schedules 1\n" in metrics and "\ndistcloud_trash_keep_seconds 604800\n" in metrics, "no metrics")
+
+
+def backups(cluster, browser):
+    """A guest gets its first backup. Other files of this test may count as a guest without one."""
+    os.mkdir(guest := f"{cluster.mount(cluster.sites[0])}/guest")
+    os.mkdir(target := f"{cluster.root}/target")
+    open(f"{guest}/disk.raw", "w").close()
+    shows(browser, "#backups strong", "! 0 of ")
+    backup(cluster, "run", guest, "--to", target)
+    shows(browser, "#backups", "has a fresh backup. The oldest last backup is ")
 
 
 def opens_an_incident(cluster, browser, file):
@@ -270,7 +281,7 @@ def test(cluster):
         cluster.distcloud("project", "create", "geology-and-climate", "--quota", "2G", "--files", "1000000")
         shows(browser, "#projects td", "0 B of 2")
         charts(browser)
-        for part in (machines_and_space, scrubs, schedules, trash, warning):
+        for part in (machines_and_space, scrubs, schedules, trash, backups, warning):
             part(cluster, browser)
         partition(cluster, browser, far)
         opens_an_incident(cluster, browser, shown)

@@ -535,7 +535,7 @@ def jobs(cluster):
     expect("status has it", [(j["path"], j["machine"], j["state"]) for j in warns(cluster)["guest_backups"]["list"]] == [("/jobs", host, "scheduled")])
     rows = [backup(cluster, "run", *NEW_CHAIN, ahead=f"{hours - 26:+}h")[0] for hours in (0, 1, 2, 26)]
     expect(f"runs by hand push none out: {rows}", [len(row["deleted"]) for row in rows] == [0, 0, 0, 2])
-    expect("status tells", "guests:   1 was backed up in the last run of 1 nightly job\n" in cluster.distcloud("status"))
+    expect("status tells", " old; 1 nightly job" in cluster.distcloud("status"))
 
     os.rename(target, f"{target}-away")
     os.mkdir(target)

@@ -19,13 +19,13 @@ from cluster import Cluster, main_guard, run, wait_for
 from drill.guard import expect
 
 DOMAIN = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>32</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
-<devices><disk type='file' device='disk'><driver name='qemu' type='raw'/><source file='{datastore}/images/{name}.img'/>
+<devices><disk type='file' device='disk'><driver name='qemu' type='raw'/><source file='{datastore}/vm/{name}/disk0.raw'/>
 <target dev='hda' bus='ide'/></disk></devices></domain>
 """
 
 
 def has(host, name, pattern):
-    host.run("qemu-io", "-Ur", "-f", "raw", "-c", f"read -P {pattern} 4k 4k", f"{DATASTORE}/images/{name}.img")
+    host.run("qemu-io", "-Ur", "-f", "raw", "-c", f"read -P {pattern} 4k 4k", f"{DATASTORE}/vm/{name}/disk0.raw")
 
 
 def write(host, name, pattern):
@@ -35,7 +35,8 @@ def write(host, name, pattern):
 
 
 def start(host, name):
-    host.run("qemu-img", "create", f"{DATASTORE}/images/{name}.img", "8M")
+    host.run("mkdir", "-p", f"{DATASTORE}/vm/{name}")
+    host.run("qemu-img", "create", f"{DATASTORE}/vm/{name}/disk0.raw", "8M")
     with open(host.outside(f"/var/tmp/{name}.xml"), "w") as f:
         f.write(DOMAIN.format(name=name, datastore=DATASTORE))
     host.run("virsh", "define", f"/var/tmp/{name}.xml")
@@ -55,7 +56,6 @@ def test(cluster):
     cluster.wait_healthy()
     access = cluster.of("access", lost)[0]
     with hypervisors(cluster, (safe, lost), apart=False) as (first, second):
-        first.run("mkdir", f"{DATASTORE}/images")
         for host, name in ((first, "mail"), (second, "web"), (second, "db")):
             start(host, name)
             type_in(page, host, "Beforehand", name)
@@ -76,7 +76,7 @@ def test(cluster):
         has(first, "web", 7)
         write(first, "web", 8)
         said = run(cluster.distcloud_argv(*words[1:]))
-        expect(f"the other guest is left in the list:\n{said}", "db.img" in said and "web.img" not in said)
+        expect(f"the other guest is left in the list:\n{said}", "db/disk0.raw" in said and "web/disk0.raw" not in said)
 
 
 if __name__ == "__main__":

@@ -90,6 +90,14 @@ Test(problems, a_coming_rebuild_is_sent_only_at_its_level)
 	cr_assert(strstr(sent_at(LEVEL_REBUILD_PLANS)->rebuilds.check[0].text, "rebuilt in 55 min"));
 }
 
+Test(problems, the_count_of_guests_is_sent_only_at_its_level)
+{
+	FIELD_SET(status, guests, ((struct status_guests){.count = 7, .fresh = 5}));
+	cr_assert(!sent_at(LEVEL_REBUILD_PLANS - 1)->guests.known);
+	cr_assert_eq(sent_at(LEVEL_REBUILD_PLANS)->guests.fresh, 5);
+	cr_assert(!sent_at(LEVEL_REBUILD_PLANS)->guests.has_oldest);
+}
+
 Test(problems, a_dead_site_is_one_problem)
 {
 	PROBLEM_ADD(status, HINT_DOWN, .server = 28);
