@@ -108,6 +108,8 @@ TESTS = [
             full("upgrade_unsynced", 15, words=PREVIOUS, megabytes=1200, release=PREVIOUS),
             full("upgrade_unsynced_b82d76bf", 10, words="b82d76bf", megabytes=1200, release="b82d76bf"),
             soak("upgrade-unsynced", "what only a ledger or a journal has is taken over from 0.3.0, and by it", words="0a1e1cad")),
+    *script("released/backups_both_ways.py",
+            full("backups_both_ways", 20, words="b19c7470", megabytes=300, release="b19c7470"), needs="qemu-img"),
     *script("released/rescue_released.py",
             full("rescue_released", 4, words="8171c3a", megabytes=200),
             full("rescue_released_b82d76bf", 4, words="b82d76bf", megabytes=200),
