@@ -493,6 +493,13 @@ TESTS = [
             soak("trash-catalog", "the trash gives way before the catalog is full", words="catalog"),
             soak("trash-warning", "guests run on deleted images, by the mount and by NBD", words="warning"),
             needs="qemu-io"),
+    *script("safety_net/stories.py",
+            quick("safety_net", 30, "", words="485 2393", megabytes=300),
+            soak("safety-net", "new stories of backups, the trash and notifications, against a model", env="SEED={seed} SECONDS={seconds}"),
+            needs="qemu-img strace faketime"),
+    *script("safety_net/stories_planted.py",
+            soak("safety-net-planted", "those stories find each bug that is planted in the command", env="SEED={seed}"),
+            needs="qemu-img strace faketime"),
     *script("snapshots/snapshots_lost.py", full("snapshots_lost", 40, megabytes=600)),
 
     *script("vm/rescue_guest.py",

@@ -67,3 +67,4 @@ function(dc_with_bugs twin target)
 endfunction()
 
 dc_with_bugs(access_with_bugs distcloud-access environment.c)
+dc_with_bugs(distcloud_with_bugs distcloud ctl_environment.c)

@@ -25,7 +25,8 @@ enum {
 	PLANTED_DISK = 11 * PLANTED_RANGE,
 	PLANTED_NBD = 12 * PLANTED_RANGE,
 	PLANTED_SESSION = 13 * PLANTED_RANGE,
-	PLANTED_END = 14 * PLANTED_RANGE,
+	PLANTED_CTL = 14 * PLANTED_RANGE,
+	PLANTED_END = 15 * PLANTED_RANGE,
 };
 
 extern const bool has_planted_bugs; /* this program has the copies */

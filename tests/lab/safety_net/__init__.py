@@ -1,0 +1,1 @@
+"""Random stories of backups, the trash and notifications, against a model."""
