@@ -2,6 +2,7 @@
 
 It restores only runs without damage, since a restore that fails changes what the commands know."""
 
+import os
 import time
 
 from lab.safety_net import check_retention
@@ -155,6 +156,8 @@ class Checker:
         self.forget(gone)
         night.missed = len(model.guests) - len(new)
         model.last_night = None if night.code is None else night
+        for run in new:
+            run.is_confirmed = night.code is not None
         if night.code is not None:
             self.check_report(night, new, gone, before)
 
@@ -198,6 +201,24 @@ class Checker:
 
     # --- after every step ---
 
+    def check_fresh(self, status):
+        """Backups age by the servers' clocks, so none of a story gets old."""
+        model, answer = self.model, self.host.ask("image", "list", "/story")
+        hold("fresh", answer.code in (0, 1), f"image list: {answer}")
+        states = {row["path"]: row["backup"]["state"] for row in answer.json["images"] if "backup" in row}
+        for guest in model.guests.values():
+            runs = model.runs_of(guest.name)
+            for name, file in guest.files.items():
+                state = states.get(f"/story/vm/{guest.name}/{name}")
+                having = [run for run in runs if file.identity in {one.identity for one in run.files.values()}]
+                hold("fresh", state != "fresh" or any(not (run.is_reported and run.is_damaged) for run in having),
+                     f"{guest.name}/{name} is called fresh, and the runs that have it are {names(having)}")
+                hold("fresh", state == "fresh" or not (having and having[-1] is runs[-1] and runs[-1].is_confirmed and model.is_untouched(runs[-1])),
+                     f"{guest.name}/{name} is called {state}, and the runs that have it are {names(having)}")
+        fresh = set(map(os.path.dirname, states)) - {os.path.dirname(path) for path, state in states.items() if state != "fresh"}
+        hold("fresh", status["guests"]["fresh"] == len(fresh) and status["guests"]["count"] >= len(model.guests),
+             f"status has {status['guests']}, and image list {states}")
+
     def check_status(self):
         """Returns the codes of its problems."""
         model, night, status = self.model, self.model.last_night, self.host.status()
@@ -214,6 +235,7 @@ class Checker:
             hold("visible", is_late or (FAILED in codes if night.missed else night.code or FAILED not in codes),
                  f"the night has ended with {night.code}: {told}")
             hold("visible", job.get("missed", 0) == night.missed, f"{night.missed} guests have no backup: {told}")
+        self.check_fresh(status)
         return codes
 
     def after_step(self):

@@ -51,6 +51,7 @@ class Run:
     rotted_at: float = 0                                        # when a file of it last went bad; 0: never
     is_suspect: bool = False                                    # it has rotted, and no verify has found it whole since
     is_reported: bool = False                                   # verify or a restore has called it damaged
+    is_confirmed: bool = False                                  # its command was not killed
     has_fault: bool = False                                     # in the last list
 
     def __str__(self):

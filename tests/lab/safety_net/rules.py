@@ -18,6 +18,7 @@ RULES = {
     "saved": "each guest that can be backed up is, whatever happens to the others",
     # You can see what is not protected.
     "visible": "exit codes and status say which guests have no backup",
+    "fresh": "image list and status call a backup fresh if there is one, and only then",
     "undeleted": "trash restore brings everything back, or says what it does not",
     # Bad news arrives, and good news is true.
     "told": "a problem is told when it begins, when it grows, and when it is over",

@@ -62,6 +62,8 @@ class Story:
                 chosen = getattr(self, step.kind)(**step.arguments)
                 self.done[-1] += f": {chosen}" if chosen else ""
                 if chosen != SKIPPED:
+                    for directory in (self.top, self.guests_at, *map(self.path, self.model.guests.values())):
+                        sync(directory)
                     self.checker.after_step()
             self.checker.at_end()
         except Exception as e:
