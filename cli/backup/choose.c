@@ -82,15 +82,39 @@ bool restore_goes_on(const struct ctl *c)
 	return !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO) || ctl_confirm(c);
 }
 
-static const struct run *by_date(const struct history *h, const char *given)
+/* A run before `r` which shows that the clock has gone back since: one of the same date from before another
+ * date, or else its predecessor if that is dated later. NULL: there is none. */
+static const struct run *rival_of(const struct history *h, const struct run *r, const char *date)
+{
+	const struct run *before = NULL, *same = NULL, *rival = NULL;
+
+	for (unsigned i = 0; h->at[i] != r; i++) {
+		before = h->at[i];
+		if (strncmp(time_of(before), date, strlen(date)) == 0)
+			same = before;
+		else
+			rival = same;
+	}
+	if (!rival && before && before->is_known && r->is_known &&
+	    before->m.time_ms > r->m.time_ms + CLOCK_SLACK_MS)
+		rival = before;
+	return rival;
+}
+
+static const struct run *by_date(const struct ctl *c, const struct history *h, const char *given)
 {
 	const char *date = date_meant(given);
-	const struct run *r = last_with(h, date, true);
+	const struct run *r = last_with(h, date, true), *rival = r ? rival_of(h, r, date) : NULL;
 
 	if (!r)
 		fail("%s has no run of %s in this machine's time zone; distcloud backup list shows their times",
 		     shown(h->path, NULL), shown(date, NULL));
-	return r;
+	if (!rival)
+		return r;
+	ctl_warn("warning: a clock was wrong, so %s of %s may have the data of another night. It is "
+	         "restored, and was made after %s of %s; give a run's name to choose another",
+	         r->name, time_of(r), rival->name, time_of(rival));
+	return restore_goes_on(c) ? r : NULL;
 }
 
 static const struct run *by_name(const struct ctl *c, const struct history *h, const char *beginning)
@@ -121,7 +145,8 @@ static const struct run *by_name(const struct ctl *c, const struct history *h, c
 const struct run *choose_run(const struct ctl *c, const struct history *h)
 {
 	const char *date = ctl_value(c, &restore_date);
-	const struct run *r = date ? by_date(h, date) : by_name(c, h, c->arguments[2] ? c->arguments[2] : "");
+	const struct run *r =
+		date ? by_date(c, h, date) : by_name(c, h, c->arguments[2] ? c->arguments[2] : "");
 
 	if (r && r->is_known && strcmp(r->name, history_last_known(h)->m.since) < 0)
 		ctl_warn("notice: %s is from before all disks of %s were replaced, and may be of an earlier "

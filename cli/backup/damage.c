@@ -4,6 +4,11 @@
  * not in the run's directory, since 0.4.0 lets no chain expire that has a file which it does not know. */
 #include "cli/backup/private.h"
 
+bool is_readers_error(int rc)
+{
+	return rc == -EMFILE || rc == -ENFILE || rc == -ENOMEM || rc == -EACCES || rc == -EINTR;
+}
+
 bool damage_is_recorded(const struct history *h, const struct run *r)
 {
 	char name[RUN_NAME_BYTES + sizeof(DAMAGE_ENDING)];
@@ -24,8 +29,9 @@ bool damage_record(const struct history *h, const struct run *r, bool is_damaged
 		rc = unlinkat(h->fd, name, 0) < 0 && errno != ENOENT ? -errno : 0;
 	rc = rc < 0 ? rc : dir_sync(h->fd);
 	if (rc < 0)
-		ctl_warn("warning: cannot %s %s, so later runs do not learn of this check: %s",
-		         is_damaged ? "make" : "delete", shown(h->path, name), err_text(rc));
+		ctl_warn("warning: cannot %s %s, so later runs do not learn of this check: %s%s",
+		         is_damaged ? "make" : "delete", shown(h->path, name), err_text(rc),
+		         is_damaged ? "; begin a new chain with distcloud backup run --full-every 0s" : "");
 	return rc == 0;
 }
 

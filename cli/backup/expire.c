@@ -73,16 +73,17 @@ static unsigned first_kept(const struct night *n, const struct history *h)
 	return first;
 }
 
-/* Another file of its name stands in for a configuration, which editors replace, but not for a disk. */
-static bool is_in_later_run(const struct history *h, unsigned from, const struct saved *file)
+/* The last sound run from `from` on that has this file, or NULL. Another file of its name stands in for a
+ * configuration, which editors replace, but not for a disk. */
+static const struct run *last_run_with(const struct history *h, unsigned from, const struct saved *file)
 {
-	for (unsigned i = from; i < h->n; i++) {
+	for (unsigned i = h->n; i-- > from;) {
 		const struct saved *later = is_sound(h->at[i]) ? manifest_file(&h->at[i]->m, file->name) : NULL;
 
 		if (later && (later->origin == file->origin || file->size < DISK_BYTES_MIN))
-			return true;
+			return h->at[i];
 	}
-	return false;
+	return NULL;
 }
 
 /* Proxmox VE gives each snapshot's memory a file of a new name, and deletes it with the snapshot. */
@@ -100,7 +101,7 @@ static char *why_spared(const struct night *n, const struct history *h, unsigned
 		if (strcmp(m->mark, n->mark) != 0)
 			return mem_printf("was made on another machine, or under another path of the target");
 		FOR_EACH_IN(s, &m->files)
-			if (!is_in_later_run(h, to, s) && !is_passing(s->name))
+			if (!last_run_with(h, to, s) && !is_passing(s->name))
 				return mem_printf("has the last copy of %s%s", shown(s->name, NULL),
 				                  manifest_file(&history_last_known(h)->m, s->name)
 				                          ? " before it was replaced"
@@ -226,6 +227,44 @@ int expire_compare(const struct history *h, const int *fd, struct guest_result *
 	}
 	row->compared = rc >= 0;
 	return rc;
+}
+
+static bool stand_in_is_sound(const struct history *h, const struct run *r, const struct saved *s,
+                              struct guest_result *row)
+{
+	struct layers *l;
+	char *fault = layers_open(h, r, s, true, &l);
+	const bool is = !fault;
+
+	if (fault)
+		row_warn(row, "%s; no older backup goes", fault);
+	if (layers_culprit(l))
+		(void)damage_record(h, layers_culprit(l), true);
+	layers_close(l);
+	mem_free(fault);
+	return is;
+}
+
+bool expire_check_stand_ins(const struct history *h, struct guest_result *row)
+{
+	struct saved_list checked = {0};
+	bool good = true;
+
+	for (unsigned i = 0; i < h->n; i++)
+		for (size_t k = 0; h->at[i]->expires && k < h->at[i]->m.files.n; k++) {
+			const struct saved *s = h->at[i]->m.files.at[k];
+			const struct run *r = is_passing(s->name) ? NULL : last_run_with(h, i + 1, s);
+			const struct saved *copy =
+				r && r != h->at[h->n - 1] ? manifest_file(&r->m, s->name) : NULL;
+
+			FOR_EACH_IN(one, &checked)
+				copy = one == copy ? NULL : copy;
+			if (!copy)
+				continue;
+			(void)list_append(ctl_arena(), &checked, copy);
+			good &= stand_in_is_sound(h, r, copy, row);
+		}
+	return good;
 }
 
 /* --- the deletion --- */

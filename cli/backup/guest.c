@@ -9,7 +9,6 @@
 
 #define LABEL_XATTR "user.distcloud.backup-label"
 #define CHAIN_RUNS_MAX 150u
-#define CLOCK_SLACK_MS 3600000u
 
 /* --- a snapshot's files --- */
 
@@ -373,10 +372,12 @@ static bool write_and_prove(struct backup *b)
 	if (!write_whole_or_changes(b))
 		return false;
 	rc = expire_plan(b->night, &b->history, b->row) ? expire_compare(&b->history, b->new.fd, b->row) : 0;
-	if (rc <= 0)
+	if (rc < 0 || (rc == 0 && expire_check_stand_ins(&b->history, b->row)))
 		return rc == 0;
 	for (unsigned i = 0; i < b->history.n; i++)
 		b->history.at[i]->expires = false;
+	if (rc == 0)
+		return true;
 	if (b->run->parent && !mark_chain(b, rc == COMPARED_UNREAD ? UNPROVEN_FILE : DISTRUST_FILE))
 		return false;
 	rc = dir_remove(b->history.fd, b->run->dir);

@@ -37,15 +37,14 @@ char *run_unread(const struct history *h, const struct run *r, const char *file,
 }
 
 char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted,
-                bool *is_unread)
+                int *read_error)
 {
 	const int dir = dir_open(h->fd, r->dir);
 	struct stored found = {0};
 	const int rc = dir < 0 ? dir : plain_measure(dir, file, &found);
 
 	shut(dir);
-	if (is_unread)
-		*is_unread = rc < 0;
+	*read_error = rc;
 	if (rc < 0)
 		return run_unread(h, r, file, rc);
 	if (found.bytes != wanted->bytes || memcmp(found.sha256.p, wanted->sha256.p, TLS_DIGEST_BYTES) != 0)

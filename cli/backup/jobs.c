@@ -13,7 +13,6 @@
 #define JOBS_REMEDY "correct it, or delete it and repeat distcloud backup schedule for each job"
 #define RECORD_NAME_BYTES (sizeof(BACKUP_JOB_XATTR) + 16)
 #define GUEST_TEXT_BYTES 100 /* with the other texts it fits into BACKUP_JOB_BYTES */
-#define NOTE_SECONDS 10u
 
 /* --- the file --- */
 
@@ -198,16 +197,19 @@ static void note_damage(void *ctx, unsigned number UNUSED, void *result UNUSED)
 	const struct damage_notice *notice = ctx;
 	char name[RECORD_NAME_BYTES];
 	const int fd = record_place(notice->job->path, notice->job->machine, name);
-	struct backup_job_record record;
+	struct backup_job_record record = {0};
+	const bool has_record = record_read(fd, name, &record);
+	const uint64_t before = record.damaged;
 
-	if (!record_read(fd, name, &record)) {
-		ctl_warn("notice: the cluster learns of the target's state at the next run of the job for %s",
-		         shown(notice->job->path, NULL));
-		shut(fd);
+	record_count_damage(notice->job, notice->target, &record);
+	if (has_record && record.damaged != before) {
+		(void)record_write(notice->job, fd, name, &record);
 		return;
 	}
-	record_count_damage(notice->job, notice->target, &record);
-	(void)record_write(notice->job, fd, name, &record);
+	if (!has_record && record.damaged > 0)
+		ctl_warn("notice: the cluster learns of the damage at the next run of the job for %s",
+		         shown(notice->job->path, NULL));
+	shut(fd);
 }
 
 /* In a process of its own, since the commands that find damage have to work while the datastore hangs. */

@@ -1,5 +1,6 @@
 #include "cli/backup/last_backup.h"
 
+#include "cli/snapshots/apart.h"
 #include "cli/snapshots/schedule.h"
 #include "common/admin/last_backup.h"
 #include "common/base/clock.h"
@@ -189,10 +190,12 @@ static bool withdraw_in(const char *dir, const char *mark, const struct history 
 
 static bool is_last_of_mark(const struct history *h, unsigned i)
 {
+	if (!h->at[i]->is_known)
+		return false;
 	for (unsigned k = i + 1; k < h->n; k++)
 		if (h->at[k]->is_known && strcmp(h->at[k]->m.mark, h->at[i]->m.mark) == 0)
 			return false;
-	return h->at[i]->is_known;
+	return true;
 }
 
 /* Without a manifest, only a job of this machine tells whose backups these were. */
@@ -215,6 +218,7 @@ static bool withdraw_by_jobs(const struct ctl *c, const struct history *h)
 
 struct withdrawal {
 	const struct ctl *ctl;
+	const struct target *target;
 	const struct verdict *found;
 };
 
@@ -247,7 +251,20 @@ static void withdraw_guest(void *ctx, const struct history *h)
 	}
 }
 
+static void withdraw_all(void *ctx, unsigned number UNUSED, void *result UNUSED)
+{
+	const struct withdrawal *w = ctx;
+
+	(void)target_each(w->target, NULL, withdraw_guest, ctx);
+}
+
+/* In a process of its own, since the commands that find damage have to work while the datastore hangs. */
 void last_backups_withdraw(const struct ctl *c, const struct target *t, const struct verdict *found)
 {
-	(void)target_each(t, NULL, withdraw_guest, &(struct withdrawal){c, found});
+	const struct verdict *result = apart_on_each(&(const struct apart){
+		1, NOTE_SECONDS, withdraw_all, &(struct withdrawal){c, t, found}, schema_verdict(), true});
+
+	if (result->invalid)
+		ctl_warn("warning: cannot tell the cluster of damaged backups, so distcloud status may go on "
+		         "counting them; repeat distcloud backup verify when the datastore answers");
 }

@@ -18,7 +18,7 @@ struct export_file {
 	uint64_t file_bytes;
 	uint8_t *l1, *l2;    /* read when they are needed */
 	uint64_t l2_at;
-	bool is_unread;
+	int read_error;
 };
 
 struct layers {
@@ -61,8 +61,8 @@ static char *layer_open(const struct history *h, const struct run *r, const stru
                         struct export_file *out)
 {
 	char *name = export_name(s), *backing = backing_name(r, s);
-	bool is_unread = false;
-	char *fault = thorough ? run_check(h, r, name, &s->export, &is_unread) : NULL;
+	int read_error = 0;
+	char *fault = thorough ? run_check(h, r, name, &s->export, &read_error) : NULL;
 	const int dir = dir_open(h->fd, r->dir), fd = dir < 0 ? dir : plain_open(dir, name);
 	struct header header = {0};
 	const int rc = fd < 0 ? fd : header_read(fd, &header);
@@ -72,7 +72,7 @@ static char *layer_open(const struct history *h, const struct run *r, const stru
 		why = "builds on a file that its parent run lacks";
 	*out = (struct export_file){
 		.run = r, .fd = fd, .bits = header.bits, .end = header.size, .file_bytes = s->export.bytes};
-	out->is_unread = fault ? is_unread : rc < 0;
+	out->read_error = fault ? read_error : rc;
 	if (!fault && rc < 0)
 		fault = run_unread(h, r, name, rc);
 	if (!fault && why)
@@ -94,7 +94,7 @@ char *layers_open(const struct history *h, const struct run *r, const struct sav
 
 		l->at = mem_resize(l->at, l->n + 1, sizeof(*l->at));
 		fault = layer_open(h, r, s, thorough, &l->at[l->n++]);
-		l->culprit = fault ? r : NULL;
+		l->culprit = fault && !is_readers_error(l->at[l->n - 1].read_error) ? r : NULL;
 		if (fault || !s->changes)
 			return fault;
 		if (r->parent && !r->parent->is_known)
@@ -106,7 +106,7 @@ char *layers_open(const struct history *h, const struct run *r, const struct sav
 
 bool layers_are_unread(const struct layers *l)
 {
-	return l->at[l->n - 1].is_unread;
+	return l->at[l->n - 1].read_error < 0;
 }
 
 const struct run *layers_culprit(const struct layers *l)
@@ -174,7 +174,7 @@ static int entry_at(struct export_file *y, uint64_t off, uint64_t *entry, uint64
 }
 
 /* A restore follows the tables, so they are checked too, although the checksum covers them. */
-char *layer_check(const struct history *h, const struct run *r, const struct saved *s)
+char *layer_check(const struct history *h, const struct run *r, const struct saved *s, int *read_error)
 {
 	struct export_file one;
 	char *fault = layer_open(h, r, s, true, &one), *name = export_name(s);
@@ -188,6 +188,7 @@ char *layer_check(const struct history *h, const struct run *r, const struct sav
 	if (rc < 0)
 		fault = rc == -EBADMSG ? run_fault(h, r, name, "has damaged tables")
 		                       : run_unread(h, r, name, rc);
+	*read_error = rc < 0 ? rc : one.read_error;
 	shut(one.fd);
 	mem_free(one.l1);
 	mem_free(one.l2);

@@ -17,14 +17,25 @@ static const char *quoted(const char *text)
 	return arena_printf(a, "%s%s'", out, plain);
 }
 
-/* The file of the backup that `name` meant where the guest was: GUEST/FILE behind any path. */
+static bool is_lacking(const struct manifest *m, const char *name)
+{
+	const char *quote = arena_printf(ctl_arena(), "\"%s\"", shown(name, NULL));
+
+	FOR_EACH_IN(lack, &m->lacks)
+		if (strstr(lack, quote))
+			return true;
+	return false;
+}
+
+/* The file of the backup that `name` meant where the guest was, or NULL. The run has noted each name that lay
+ * elsewhere. One of 0.4.0 has also noted the guest's own files, by their full paths. */
 static const struct saved *own_file(const struct manifest *m, const char *name)
 {
-	const char *slash = strrchr(name, '/'), *dir = slash;
+	const char *slash = strrchr(name, '/');
+	const size_t dir = slash ? (size_t)(slash - name) : 0, source = strlen(m->source);
 
-	while (dir && dir > name && dir[-1] != '/')
-		dir--;
-	if (!slash || !is_text_of(m->guest, arena_printf(ctl_arena(), "%.*s", (int)(slash - dir), dir)))
+	if (!slash ||
+	    (is_lacking(m, name) && (dir < source || strncmp(slash - source, m->source, source) != 0)))
 		return NULL;
 	return manifest_file(m, slash + 1);
 }
@@ -52,7 +63,7 @@ static void check_name(const struct manifest *m, const struct saved *s, const st
 	const struct header_name *name = is_data ? &h->data_file : &h->backing;
 	const char *beside = name_within(dir, name->text);
 	const struct saved *copy = h->format == FORMAT_QCOW2 ? own_file(m, name->text) : NULL;
-	const char *command = copy ? remedy(h, is_data, dir, s->name, copy->name) : NULL;
+	const char *command = copy && copy != s ? remedy(h, is_data, dir, s->name, copy->name) : NULL;
 
 	if (!name->is_there || !name->text[0] || (beside && manifest_file(m, beside)))
 		return;

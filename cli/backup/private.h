@@ -17,6 +17,8 @@
 #define EXPORT_ENDING ".qcow2"
 #define PART_ENDING ".part"
 #define CONFIG_BYTES_MAX (16u << 20)
+#define CLOCK_SLACK_MS 3600000u /* a clock that goes back by more was wrong */
+#define NOTE_SECONDS 10u /* the same as STALL_SECONDS, for what only tells the cluster of a result */
 #define STALL_SECONDS 60u /* work that waits so long for the datastore without any progress is given up */
 
 static inline enum ctl_exit worse(enum ctl_exit a, enum ctl_exit b)
@@ -73,6 +75,7 @@ bool target_attach(const char *given, enum target_use use,
 bool target_lock(struct target *t); /* before TARGET_WRITE writes anything */
 void target_unlock(struct target *t);
 void target_reload(struct target *t); /* its index, which another process may have written */
+void target_sweep(const struct target *t); /* what killed runs have left; it needs the lock */
 void target_detach(struct target *t);
 bool target_save(struct target *t); /* its index */
 MUST_CHECK int target_write_index(struct target *t); /* the same, silently */
@@ -123,15 +126,16 @@ void history_drop_absent(struct history *h);
 void history_note(const struct history *h, bool is_gone); /* its present runs, in the index in memory */
 char *run_fault(const struct history *h, const struct run *r, const char *file, const char *why);
 char *run_unread(const struct history *h, const struct run *r, const char *file, int rc);
-/* *is_unread: the fault is that it could not be read. That pointer may be NULL. */
+/* *read_error: the errno if the fault is that it could not be read, and otherwise 0. */
 char *run_check(const struct history *h, const struct run *r, const char *file, const struct stored *wanted,
-                bool *is_unread);
+                int *read_error);
 char *run_distrust(const struct history *h, const struct run *r); /* the fault of one that is_distrusted */
 char *export_name(const struct saved *s); /* mem_free() both */
 char *backing_name(const struct run *r, const struct saved *s); /* NULL: it is whole */
 
 /* --- damage.c: what a check of the checksums has found, for the commands that read no data --- */
 
+bool is_readers_error(int rc); /* it says nothing of the file, so it is not recorded */
 bool damage_is_recorded(const struct history *h, const struct run *r);
 /* Makes or removes the record. True if that has changed it; it warns if the target refuses. */
 bool damage_record(const struct history *h, const struct run *r, bool is_damaged);
@@ -165,7 +169,8 @@ bool layers_are_unread(const struct layers *l); /* that fault says nothing of th
 const struct run *layers_culprit(const struct layers *l); /* the run whose export has that fault, or NULL */
 void layers_close(struct layers *l);
 MUST_CHECK int layers_read(struct layers *l, uint64_t off, uint64_t end, uint8_t *to);
-char *layer_check(const struct history *h, const struct run *r, const struct saved *s); /* one, thoroughly */
+char *layer_check(const struct history *h, const struct run *r, const struct saved *s,
+                  int *read_error); /* one, thoroughly */
 /* Calls each() from several threads for the file's pieces, but for those that are holes both here and in
  * `also`, which may be NULL. `spare` is as long as `bytes`. Ends at the first error, and returns it. */
 MUST_CHECK int layers_walk(struct layers *l, struct content *also,
@@ -288,6 +293,8 @@ bool expire_plan(const struct night *n, struct history *h,
                  struct guest_result *row); /* true: some run may go */
 /* How the last run compares with its snapshot, whose files are `fd`, or an errno. Says why unless it is 0. */
 MUST_CHECK int expire_compare(const struct history *h, const int *fd, struct guest_result *row);
+/* Checks the later copies of the files that go and that the last run lacks. False: one is not sound. */
+bool expire_check_stand_ins(const struct history *h, struct guest_result *row);
 bool expire_delete(const struct night *n, struct history *h, struct guest_result *row);
 
 /* --- strays.c --- */

@@ -124,6 +124,11 @@ static void visit_guest(void *ctx, const struct history *h)
 		if (strcmp(job->target, p->target.path) == 0 && job_has_guest(job, h))
 			own = job;
 	*plan = (struct plan){arena_text(ctl_arena(), h->guest), .settings = backup_settings(p->ctl, "", own)};
+	for (unsigned i = 0; i < h->n; i++)
+		if (h->at[i]->is_absent) { /* a deletion takes it out of the index, as a run does */
+			ctl_warn("warning: %s", h->at[i]->fault);
+			p->code = worse(p->code, CTL_DEGRADED);
+		}
 	if (entry && entry->gone) {
 		ctl_warn("notice: %s is gone, and its backups stay until you delete %s", shown(h->guest, NULL),
 		         shown(h->path, NULL));
@@ -195,7 +200,10 @@ static bool open_target(struct prune *p, const char *given)
 		return false;
 	if (p->target.is_new)
 		return fail("%s has no backups that you can read; see that it is mounted", shown(given, NULL));
-	return target_lock(&p->target);
+	if (!target_lock(&p->target))
+		return false;
+	target_sweep(&p->target);
+	return true;
 }
 
 static enum ctl_exit prune(struct prune *p, const char *given)
@@ -216,7 +224,7 @@ static enum ctl_exit prune(struct prune *p, const char *given)
 	if (p->ctl->json)
 		(void)PRINT_JSON(prune_result, &result);
 	else if (p->plans.n == 0 && p->code != CTL_FAILED)
-		puts("no chain can go; --keep and --min-age set what stays");
+		puts("no chain can go; to keep fewer, lower both --keep and --min-age");
 	return p->code;
 }
 

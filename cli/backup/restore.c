@@ -2,6 +2,8 @@
 #include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
+#include "cli/mount/discard.h"
+
 #include <sys/statvfs.h>
 
 #define STAGE ".restore" PART_ENDING
@@ -20,6 +22,8 @@ struct restore {
 	bool has_found_damage;
 	struct foreign_file_list foreign;
 	bool is_new; /* the place was made for it */
+	int above; /* the directory that has it then */
+	const char *name;
 	bool unowned; /* a file has not got its owner */
 	bool good;
 };
@@ -42,9 +46,9 @@ static int make_place(struct restore *r, const char *given)
 		close(fd);
 		fd = rc;
 	}
-	shut(in);
+	r->above = in;
+	r->name = arena_take_text(ctl_arena(), name);
 	mem_free(real);
-	mem_free(name);
 	mem_free(parent);
 	return fd;
 }
@@ -250,12 +254,13 @@ static bool restore_file(struct restore *r, const struct saved *s, int fd)
 
 static bool restore_config(struct restore *r)
 {
-	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config, NULL);
+	int read_error;
+	char *fault = run_check(r->history, r->run, CONFIG_FILE, &r->run->m.config, &read_error);
 	struct span text = {0};
 	int dir, fd, rc;
 
 	if (fault) {
-		r->has_found_damage |= damage_record(r->history, r->run, true);
+		r->has_found_damage |= !is_readers_error(read_error) && damage_record(r->history, r->run, true);
 		return refuse(fault);
 	}
 	dir = dir_open(r->history->fd, r->run->dir);
@@ -385,7 +390,7 @@ static void restore_guest(void *ctx, const struct history *h)
 
 static enum ctl_exit run(struct ctl *c, const char *given)
 {
-	struct restore r = {.ctl = c, .dir = -1, .stage = -1, .chain_locks = -1};
+	struct restore r = {.ctl = c, .dir = -1, .above = -1, .stage = -1, .chain_locks = -1};
 	struct target t;
 
 	if (target_attach(given, TARGET_GLANCE, &t))
@@ -395,6 +400,9 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 		records_note_damage(c, &t);
 		last_backups_withdraw(c, &t, NULL);
 	}
+	if (!r.good && r.is_new) /* the next attempt would keep its owner and mode */
+		(void)discard_at(r.above, r.name, AT_REMOVEDIR);
+	shut(r.above);
 	shut(r.stage);
 	shut(r.dir);
 	mem_free(r.config);

@@ -90,29 +90,6 @@ static bool note_gone(struct job *j)
 
 /* --- the guests --- */
 
-/* What killed runs have left, and the records of damage in runs that somebody has deleted. */
-static void sweep(const struct target *t)
-{
-	const struct text_list guests = target_guests(t);
-
-	FOR_EACH_IN(one, &guests) {
-		const int dir = dir_open(t->fd, one);
-		struct names names = {0};
-		const int rc = dir < 0 ? dir : names_read(dir, &names);
-
-		for (unsigned i = 0; rc == 0 && i < names.n; i++) {
-			const char *name = names.entry[i]->d_name;
-
-			if (is_run_with(name, PART_ENDING) && dir_remove(dir, name) == 0)
-				(void)unlinkat(t->fd, one, AT_REMOVEDIR); /* unless it has others */
-			if (is_run_with(name, DAMAGE_ENDING))
-				damage_forget_if_gone(dir, name);
-		}
-		names_free(&names);
-		shut(dir);
-	}
-}
-
 /* For an entry of --each that is no guest, and may yet be or have somebody's disk. */
 static void add_skipped(struct job *j, const char *name, struct text_list lacks)
 {
@@ -210,7 +187,7 @@ static void back_up_apart(struct job *j, const char *name)
 				? "its backup is given up, since the datastore has not answered for a minute; "
 				  "see distcloud status"
 				: "the process of its backup has died; see the kernel's log");
-		sweep(&j->target);
+		target_sweep(&j->target);
 	}
 	mem_free(dir);
 }
@@ -287,7 +264,7 @@ static bool run_guests(struct job *j)
 		return false;
 	j->night.time_ms = (uint64_t)(clock_wall() / NSEC_MSEC);
 	warn_of_target(j);
-	sweep(&j->target);
+	target_sweep(&j->target);
 	if (!j->settings.each)
 		back_up_apart(j, NULL);
 	else if (!back_up_each(j))

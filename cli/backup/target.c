@@ -137,6 +137,29 @@ bool target_each(const struct target *t, const char *guest, void (*each)(void *c
 	                    shown(t->path, NULL), shown(guest, NULL));
 }
 
+/* Also the records of damage in runs that somebody has deleted. */
+void target_sweep(const struct target *t)
+{
+	const struct text_list guests = target_guests(t);
+
+	FOR_EACH_IN(one, &guests) {
+		const int dir = dir_open(t->fd, one);
+		struct names names = {0};
+		const int rc = dir < 0 ? dir : names_read(dir, &names);
+
+		for (unsigned i = 0; rc == 0 && i < names.n; i++) {
+			const char *name = names.entry[i]->d_name;
+
+			if (is_run_with(name, PART_ENDING) && dir_remove(dir, name) == 0)
+				(void)unlinkat(t->fd, one, AT_REMOVEDIR); /* unless it has others */
+			if (is_run_with(name, DAMAGE_ENDING))
+				damage_forget_if_gone(dir, name);
+		}
+		names_free(&names);
+		shut(dir);
+	}
+}
+
 /* --- opening --- */
 
 /* The length of the longest mount point in that table that has the path. `is_rclone` may be NULL. */

@@ -19,20 +19,33 @@ static bool is_sound(struct verdict *v, char *fault)
 	return false;
 }
 
-/* Returns a bit for each file that cannot be restored; `before` are those of its parent. *is_damaged: one of
- * its own files is the cause. */
+/* What a check has found in a run's own files. */
+struct finding {
+	bool is_damaged;
+	bool is_incomplete; /* the reader could not look at one */
+};
+
+/* Takes over `fault`, which may be NULL. */
+static bool file_is_sound(struct verdict *v, struct finding *f, char *fault, int read_error)
+{
+	f->is_incomplete |= is_readers_error(read_error);
+	f->is_damaged |= fault && !is_readers_error(read_error);
+	return is_sound(v, fault);
+}
+
+/* Returns a bit for each file that cannot be restored; `before` are those of its parent. */
 static uint64_t verify_files(struct verdict *v, const struct history *h, const struct run *r, uint64_t before,
-                             bool *is_damaged)
+                             struct finding *f)
 {
 	const struct run *parent = r->parent && r->parent->is_known ? r->parent : NULL;
 	uint64_t lost = 0;
-	size_t faults;
+	int read_error = 0;
+	char *fault;
 
 	if (r->m.parent[0] && !r->parent)
 		is_sound(v, run_fault(h, r, NULL, "builds on a run that is missing"));
 	if (r->is_distrusted && !r->parent && !is_sound(v, run_distrust(h, r)))
 		lost = UINT64_MAX;
-	faults = v->faults.n;
 	for (unsigned i = 0; i < r->m.files.n; i++) {
 		const struct saved *s = r->m.files.at[i];
 		bool has_base = false;
@@ -40,12 +53,13 @@ static uint64_t verify_files(struct verdict *v, const struct history *h, const s
 		for (unsigned k = 0; parent && k < parent->m.files.n; k++)
 			has_base |= strcmp(parent->m.files.at[k]->name, s->name) == 0 && !(before >> k & 1);
 		v->bytes += s->export.bytes;
-		if (!is_sound(v, layer_check(h, r, s)) || (s->changes && !has_base))
+		fault = layer_check(h, r, s, &read_error);
+		if (!file_is_sound(v, f, fault, read_error) || (s->changes && !has_base))
 			lost |= (uint64_t)1 << i;
 	}
-	if (r->m.has.config && !is_sound(v, run_check(h, r, CONFIG_FILE, &r->m.config, NULL)))
+	fault = r->m.has.config ? run_check(h, r, CONFIG_FILE, &r->m.config, &read_error) : NULL;
+	if (!file_is_sound(v, f, fault, read_error))
 		lost |= (uint64_t)1 << SNAPSHOT_FILES_MAX;
-	*is_damaged = v->faults.n > faults;
 	return lost;
 }
 
@@ -58,17 +72,18 @@ bool verify_runs(struct verdict *v, const struct history *h)
 	for (unsigned i = 0; i < h->n; i++) {
 		const struct run *r = h->at[i];
 		uint64_t before = 0;
-		bool is_damaged = false;
+		struct finding found = {0};
 
 		if (r->expires)
 			continue;
 		for (unsigned k = 0; k < i; k++)
 			before = h->at[k] == r->parent ? lost[k] : before;
 		v->runs++;
-		lost[i] = r->is_known ? verify_files(v, h, r, before, &is_damaged)
+		lost[i] = r->is_known ? verify_files(v, h, r, before, &found)
 		                      : !is_sound(v, mem_printf("%s", r->fault));
-		if (r->is_known && is_damaged != r->has_damage_record)
-			has_changed |= damage_record(h, r, is_damaged);
+		if (r->is_known && found.is_damaged != r->has_damage_record &&
+		    (found.is_damaged || !found.is_incomplete))
+			has_changed |= damage_record(h, r, found.is_damaged);
 		if (lost[i])
 			LIST_NEW(ctl_arena(), &v->damaged, .guest = path_as_utf8(h->guest),
 			         .run = arena_text(ctl_arena(), r->name));
@@ -77,32 +92,24 @@ bool verify_runs(struct verdict *v, const struct history *h)
 	return has_changed;
 }
 
-struct verification {
-	struct verdict verdict;
-	bool has_changed; /* a record of damage */
-};
-
 static void verify_guest(void *ctx, const struct history *h)
 {
-	struct verification *all = ctx;
-
-	all->has_changed |= verify_runs(&all->verdict, h);
+	(void)verify_runs(ctx, h);
 }
 
 /* Of one guest, or of all if that is NULL. */
 static struct verdict verify_target(const struct ctl *c, const struct target *t, const char *guest)
 {
-	struct verification all = {0};
+	struct verdict v = {0};
 
 	if (t->fault)
-		is_sound(&all.verdict, mem_printf("%s; the next run writes it anew", t->fault));
-	if (!target_each(t, guest, verify_guest, &all))
-		paths_append(&all.verdict.faults, last_failure());
-	if (all.has_changed || all.verdict.damaged.n > 0)
-		records_note_damage(c, t);
-	if (all.verdict.damaged.n > 0)
-		last_backups_withdraw(c, t, &all.verdict);
-	return all.verdict;
+		is_sound(&v, mem_printf("%s; the next run writes it anew", t->fault));
+	if (!target_each(t, guest, verify_guest, &v))
+		paths_append(&v.faults, last_failure());
+	records_note_damage(c, t);
+	if (v.damaged.n > 0)
+		last_backups_withdraw(c, t, &v);
+	return v;
 }
 
 /* --- by a job --- */
@@ -150,7 +157,8 @@ static void print_verdict(const struct verdict *v, bool good)
 		printf("%" PRIu64 " run%s with %s %s as written\n", v->runs, v->runs == 1 ? "" : "s",
 		       ctl_size_text(v->bytes), v->runs == 1 ? "is" : "are");
 	else if (v->damaged.n > 0)
-		puts("put the files back, or begin a new chain: distcloud backup run --full-every 0s");
+		puts("put the files back and verify again, or let the next distcloud backup run begin a "
+		     "new chain");
 }
 
 static enum ctl_exit run_verify(struct ctl *c, const char *given)

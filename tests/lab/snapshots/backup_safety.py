@@ -125,8 +125,19 @@ def rot(cluster):
         backup(cluster, "verify", n.target)
         expect("a mended run is sound again", n.faults(well=0) == [] and not problem(cluster, "guest-backup-damaged"))
 
+        os.rename(manifest := f"{n.target}/g/{third}/manifest.json", f"{cluster.root}/aside")
+        backup(cluster, "verify", n.target, well=2)
+        os.rename(f"{cluster.root}/aside", manifest)
+        backup(cluster, "verify", n.target)
+        expect("so is one whose manifest is back", not problem(cluster, "guest-backup-damaged"))
+        for files in range(6, 14):
+            subprocess.run(["prlimit", f"--nofile={files}", *argv(cluster, "backup", "restore", n.target, "g", "--to", place)], capture_output=True)
+            shutil.rmtree(place, ignore_errors=True)
+        expect("a reader's own error is no damage", n.faults(well=0) == [])
+
         n.flip(second)
         backup(cluster, "restore", n.target, "g", "--to", place, well=2, says="has changed")
+        expect("it leaves no directory whose owner the next attempt would keep", not os.path.exists(place))
         expect("a restore records damage too", n.faults() == [second, third] and problem(cluster, "guest-backup-damaged"))
         row = n.night(well=1, says="has failed its last check")
         expect(f"the next run begins a chain: {row}", row["new_chain"] == "damaged")
@@ -197,6 +208,11 @@ def overlays(cluster):
             run(["sh", "-c", one["command"]])
         run(["qemu-img", "convert", "-O", "raw", f"{copy}/top.qcow2", flat := f"{cluster.root}/flat"])
         same(flat, had)
+    os.makedirs(f"{top}/debian")
+    run(["qemu-img", "create", "-f", "qcow2", "-b", "/templates/debian/disk", "-F", "raw", "-u", f"{top}/debian/disk", "1M"])
+    backup(cluster, "run", f"{top}/debian", "--to", target)
+    (found,) = backup(cluster, "restore", target, "debian", "--to", f"{top}/copy")["foreign"]
+    expect(f"a template of the same name is no file of the guest: {found}", found["command"] is None)
     shutil.rmtree(f"{top}/it's")
     expect("in its old place it needs nothing", "foreign" not in backup(cluster, "restore", target, "it's", "--to", f"{top}/it's"))
 
@@ -229,6 +245,8 @@ def dates(cluster):
     for wrong in (days[1][:-1], "5.3.2031", ""):
         backup(cluster, *words, "--date", wrong, well=64, says="--date takes")
     backup(cluster, *words, names[0], "--date", days[0], well=64, says="either")
+    late = n.night(ahead=f"{nights[0] + 60 - time.time():+.0f}", well=1)["run"]
+    expect("a date that a wrong clock has used again names both runs", gives("--date", days[0], says=f"made after {names[0]}") == late)
     os.unlink(f"{n.target}/g/{names[1]}/manifest.json")
     backup(cluster, *words, "--date", days[1], well=2, says="manifest.json is missing", env=japan)
 
@@ -270,6 +288,17 @@ def replaced(cluster):
         replace("disk", MIB)
         row = n.night(well=int(count == 6), says="6 old chains" if count == 6 else "")
         expect(f"with new disks it is another guest, whatever its configuration: {row}", (row["new_chain"], row["former"]) == ("first", before))
+
+    last = Nights(cluster, "last-copy", *NEW_CHAIN)
+    Image(cluster, "/last-copy/g/stays", MIB)
+    older, newer = last.names(2)
+    last.flip(newer)
+    os.unlink(last.disk.at())
+    for says in ("no older backup goes", "has failed its last check"):
+        (row,) = backup(cluster, "run", last.dir, "--to", last.target, "--keep", 1, *NEW_CHAIN, well=1, says=says)
+        expect(f"a deleted disk's older copy stays if its last one has rotted: {row}", older in last.kept())
+    shutil.rmtree(f"{last.target}/g/{row['run']}")
+    backup(cluster, "prune", last.target, "--keep", 1, "--yes", well=1, says="is missing")
 
     moved, away = Nights(cluster, "moved"), cluster.mount(cluster.sites[0]) + "/away/a/b/c"
     Image(cluster, "/moved/stays/disk", PAGE)
@@ -369,10 +398,12 @@ def rclone(cluster):
                                 "--vfs-cache-mode", "writes", "--vfs-write-back", "1s", "--umask", "077"])
     try:
         wait_for("rclone's mount", lambda: os.path.ismount(n.target), 60, 0.1)
-        old, new = (n.night(well=1, says="is an rclone mount")["run"] for _ in range(2))
+        for _ in range(2):      # rclone can fail to open a file whose upload is pending
+            n.night(well=1, says="is an rclone mount")
+            wait_for("the upload", lambda: subprocess.run(argv(cluster, "backup", "verify", remote), capture_output=True).returncode == 0 and
+                     runs(cluster, remote, "g") == list(n.model), 60, 0.5)
+        old, new = n.model
         expect("nothing is deleted", n.kept() == [old, new])
-        wait_for("the upload", lambda: subprocess.run(argv(cluster, "backup", "verify", remote), capture_output=True).returncode == 0 and
-                 runs(cluster, remote, "g") == [old, new], 60, 0.5)
         backup(cluster, "prune", n.target, "--keep", 1, "--yes", says="only if rclone has uploaded")
         expect("prune deletes", n.kept() == [new])
         restores(cluster, remote, "g", new, n.model[new])
@@ -394,7 +425,7 @@ def exfat(cluster):
         Image(cluster, "/exfat/g/what?", PAGE)
         n.night()
         said = backup(cluster, "restore", n.target, "g", "--to", f"{place}/not", well=2, says="cannot be made", text=True)
-        expect(f"that is found before any file is read: {said}", "checking" not in said and not os.listdir(f"{place}/not"))
+        expect(f"that is found before any file is read: {said}", "checking" not in said and not os.path.exists(f"{place}/not"))
         run(["umount", place])
     finally:
         run(["losetup", "--detach", device])
