@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""`make test` has a simulator test and a test with real servers for every promise, and one with real servers for each main feature.
+"""`make test` has a simulator test and a test with real servers for every promise of the servers, and one with real servers for
+each other promise and each main feature.
 
 usage: quick.py ROOT BUILDDIR
 """
@@ -12,6 +13,7 @@ import sys
 import tempfile
 
 FEATURES = ("fuse", "nfs", "nbd", "migration", "upgrade", "drill")
+OF_COMMANDS = ("P15", "P16", "P17", "P18")     # the simulator has no commands; tests/lab/safety_net draws their stories
 DECLARED = {"sim": "QUICK of tests/sim/CMakeLists.txt", "lab": "a quick() of tests/lab/registry.py"}
 
 
@@ -31,7 +33,7 @@ def main():
     if not promises:
         sys.exit("docs/reference/promises.md has no promises")
     tests = quick_labels(build)
-    wanted = [("sim", p) for p in promises] + [("lab", p) for p in (*promises, *FEATURES)]
+    wanted = [("sim", p) for p in promises if p not in OF_COMMANDS] + [("lab", p) for p in (*promises, *FEATURES)]
     missing = [f"make test has no {kind} test for {what}: name it in {DECLARED[kind]}"
                for kind, what in wanted if not any({kind, what} <= labels for labels in tests)]
     sys.exit("\n".join(missing) or None)
