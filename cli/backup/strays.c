@@ -112,16 +112,17 @@ void strays_name(const struct night *n, const struct place *source, const struct
 	bool is_complete;
 
 	FOR_EACH_IN(row, rows) {
-		struct stray one;
+		struct stray one, *kept;
 
 		if (row->former.n == 0 || !find_last_run(n, row, &one))
 			continue;
-		LIST_APPEND(ctl_arena(), &all, arena_dup(ctl_arena(), &one, sizeof(one)));
+		kept = arena_dup(ctl_arena(), &one, sizeof(one));
+		LIST_APPEND(ctl_arena(), &all, kept);
 		if (is_up_to_date(root, &one))
 			continue;
 		FIELD_CLEAR(one.entry, stray);
 		one.entry->searched = one.run;
-		LIST_APPEND(ctl_arena(), &s.wanted, all.at[all.n - 1]);
+		LIST_APPEND(ctl_arena(), &s.wanted, kept);
 	}
 	is_complete = search(root, &s);
 	FOR_EACH_IN(one, &s.wanted)
