@@ -7,6 +7,7 @@
 #include "hint-server/catalog/last_backups.h"
 #include "hint-server/health/health.h"
 
+#include <ctype.h>
 #include <sys/stat.h>
 
 #define RECORDS_OF_STATUS FILES_COUNTED_MAX
@@ -32,22 +33,38 @@ static bool ends_with(struct span name, const char *ending)
 	return name.len >= len && strncasecmp((const char *)name.p + name.len - len, ending, len) == 0;
 }
 
+static bool is_named_as_disk(struct span name)
+{
+	static const char *const endings[] = {".raw", ".img", ".qcow2", ".vmdk", ".vdi", ".vhd", ".vhdx"};
+
+	for (unsigned k = 0; name.p[0] != '.' && k < ARRAY_LEN(endings); k++)
+		if (ends_with(name, endings[k]))
+			return true;
+	return false;
+}
+
+/* One dot with a letter behind it. Names such as ubuntu22.04 and web.example.org have none. */
+static bool has_ending(struct span name)
+{
+	const uint8_t *dot = memchr(name.p, '.', name.len), *end = name.p + name.len;
+
+	return dot && dot + 1 < end && isalpha(dot[1]) && !memchr(dot + 1, '.', (size_t)(end - dot - 1));
+}
+
 /* The catalog may learn the size of a new file only when its lease returns, so the name has to help. */
 static bool may_be_disk(struct walker *w, const struct catalog_entry *e)
 {
-	static const char *const endings[] = {".raw", ".img", ".qcow2", ".vmdk", ".vdi", ".vhd", ".vhdx"};
-	const bool has_ending = memchr(e->name.p, '.', e->name.len) != NULL;
+	const bool is_typed = has_ending(e->name);
 	struct catalog_inode i;
 
 	if (e->name.p[0] == '.' || ends_with(e->name, ".iso"))
 		return false;
-	for (unsigned k = 0; k < ARRAY_LEN(endings); k++)
-		if (ends_with(e->name, endings[k]))
-			return true;
+	if (is_named_as_disk(e->name))
+		return true;
 	w->walk->records++;
 	if (!catalog_inode(w->h->catalog, e->ino, &i) || i.fields.sharing & SHARING_SNAPSHOT)
 		return false;
-	return i.fields.size >= DISK_BYTES_MIN || (!has_ending && !i.fields.size && (i.holder || i.unclean));
+	return i.fields.size >= DISK_BYTES_MIN || (!is_typed && !i.fields.size && (i.holder || i.unclean));
 }
 
 static uint64_t older(uint64_t a_ms, uint64_t b_ms)
@@ -136,6 +153,8 @@ static void walk_on(struct hint *h, struct coverage_walk *walk, project_t projec
 		at->cookie = e.cookie;
 		if (type == S_IFREG)
 			visit_file(w, at, &e);
+		else if (type == S_IFLNK && is_named_as_disk(e.name)) /* no backup follows it */
+			at->is_guest = at->lacks_backup = true;
 		else if (type == S_IFDIR && e.name.p[0] != '.' && walk->depth < COVERAGE_DEPTH_MAX)
 			enter(walk, e.ino, at->dir);
 	}
