@@ -178,6 +178,8 @@ static enum ctl_exit say_none(const struct ctl *c, const char *given, const stru
 	const struct text_list lines = omission_lines(c, missing);
 	const uint64_t id = trash_id(c);
 
+	if (c->json && missing->n > 0)
+		PRINT_JSON(trash_restore_result, &(struct trash_restore_result){.missing = *missing});
 	if (id)
 		fail("the trash has no entry %" PRIu64 " with the path %s; see distcloud trash list", id,
 		     ctl_shown(given));
