@@ -1,8 +1,9 @@
 /* Each address gets a mail of its own, so one that is refused holds up no other.
  *
  * If all are refused, the mail's queue keeps its events, and another voter stands in. If only some are, the
- * events count as mailed, and each of those addresses gets a channel with what it has missed. That is retried
- * alone, goes out with the next mail, and ends with its first success. */
+ * queue is emptied, and each of those addresses gets a channel with what it has missed. That is retried
+ * alone, goes out with the next mail, and ends with its first success. The cause may be this machine's relay,
+ * so the other voters then mail the events too, unless only a local name such as root was refused. */
 #include "cli/notify/decide.h"
 
 /* One attempt to mail one address. */
@@ -67,7 +68,7 @@ struct text_list addresses_send(struct notify_state *state, const struct channel
 	const bool for_all = is_among(due, mail);
 	const struct notify_event_list news = for_all ? mail->events : (struct notify_event_list){0};
 	struct attempt_list attempts = {0};
-	bool taken = false;
+	bool taken = false, needs_stand_in = false;
 
 	FOR_EACH_IN(address, &state->mail) {
 		const struct channel *backlog = MAP_FIND(&state->channels, backlog_name(address));
@@ -78,6 +79,7 @@ struct text_list addresses_send(struct notify_state *state, const struct channel
 		attempt = LIST_NEW(ctl_arena(), &attempts, address, .events = with_backlog(&news, backlog));
 		attempt->failure = send(ctx, address, &attempt->events);
 		taken |= !attempt->failure;
+		needs_stand_in |= attempt->failure && strchr(address, '@');
 	}
 	if (for_all)
 		channel_done(mail, now, notify_minute(state), taken ? NULL : attempts.at[0]->failure);
@@ -85,7 +87,7 @@ struct text_list addresses_send(struct notify_state *state, const struct channel
 		return (struct text_list){0};
 	FOR_EACH_IN(attempt, &attempts)
 		settle(state, attempt, now);
-	return marks_of_events(&news);
+	return needs_stand_in ? (struct text_list){0} : marks_of_events(&news);
 }
 
 /* What an address has missed must not arrive after the news that outdates it, which another voter may mail. */

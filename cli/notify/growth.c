@@ -145,24 +145,46 @@ static void judge_shrinking(struct tracked_problem *problem, int64_t now, int64_
 	problem->lowerings++;
 }
 
-static bool differ_in_words(const char *a, const char *b)
+/* Figures and the names of runs change from night to night. But Proxmox VE names its guests by numbers, so a
+ * part of a path that is only a number counts. */
+static const char *skip_figure(const char *at, const char *text)
 {
-	for (;; a++, b++) {
-		a += strspn(a, "0123456789");
-		b += strspn(b, "0123456789");
+	const char *begin = at, *end = at + strspn(at, "0123456789");
+
+	while (begin > text && isdigit((uint8_t)begin[-1]))
+		begin--;
+	return begin > text && begin[-1] == '/' && *end != '-' ? at : end;
+}
+
+static bool differ_in_words(const char *first, const char *second)
+{
+	for (const char *a = first, *b = second;; a++, b++) {
+		a = skip_figure(a, first);
+		b = skip_figure(b, second);
 		if (*a != *b || !*a)
 			return *a != *b;
 	}
 }
 
-/* As many guests may lack a backup for a worse reason, such as a lost target. Only a run changes the text. */
+/* Without the counts, so that fewer guests with the same reason are no news. */
+static const char *reason_of(const char *text)
+{
+	static const char *const before[] = {" a fault: ", " got no backup: "};
+
+	for (unsigned i = 0; i < ARRAY_LEN(before); i++)
+		if (strstr(text, before[i]))
+			text = strstr(text, before[i]) + strlen(before[i]);
+	return text;
+}
+
+/* A job may fail for a worse reason, such as a lost target. Only a run changes the text. */
 static bool has_new_reason(struct tracked_problem *problem)
 {
 	if (problem_code_named(problem->code) != PROBLEM_GUEST_BACKUP_FAILED)
 		return false;
-	if (!problem->has.told_text || !problem->open || problem->more != problem->most)
+	if (!problem->has.told_text || !problem->open || problem->more > problem->most)
 		FIELD_SET(problem, told_text, problem->text);
-	return differ_in_words(problem->told_text, problem->text);
+	return differ_in_words(reason_of(problem->told_text), reason_of(problem->text));
 }
 
 bool growth_is_due(struct tracked_problem *problem, int64_t now, int64_t minute)

@@ -31,6 +31,7 @@ static struct world {
 	int64_t remind_s;
 	const char *second;  /* another address */
 	bool second_refused;
+	bool second_refused_by_first; /* voter */
 	char sent_second[1 << 12];
 	char sent[1 << 16]; /* "minute:voter event code, ...;" for each mail */
 	unsigned mails, program_runs;
@@ -149,7 +150,8 @@ static const char *note_mail(void *ctx, const char *address, const struct notify
 	const bool second = w.second && strcmp(address, w.second) == 0;
 	char *sent = second ? w.sent_second : w.sent;
 
-	if (w.voter[from->voter].mail_fails || (second && w.second_refused))
+	if (w.voter[from->voter].mail_fails || (second && w.second_refused) ||
+	    (second && w.second_refused_by_first && from->voter == 0))
 		return "no";
 	arena_free(&w.arena);
 	CHECK(FROM_JSON(notify_message, &w.arena, arena_take_json(&w.arena, TO_JSON(notify_message, &message)),
@@ -402,6 +404,25 @@ Test(notify, a_backup_that_fails_for_a_new_reason_is_told_once)
 	w.problem[0].detail = "the target is gone";
 	pass(600);
 	cr_assert_str_eq(w.sent, "15:1 began guest-backup-failed;135:1 began guest-backup-failed;");
+}
+
+Test(notify, a_backups_new_reason_is_told_also_if_fewer_fail_or_guests_have_numbers)
+{
+	HAVE(GUEST_BACKUP_FAILED, .name = "/vm", .more = 1, .detail = "2 guests got no backup: /vm/100: no");
+	pass(60);
+	w.problem[0].more = 0;
+	w.problem[0].detail = "/vm/100: no";
+	pass(60);
+	cr_assert_eq(w.mails, 1, "%s", w.sent);
+	w.problem[0].detail = "/vm/101: no";
+	pass(60);
+	cr_assert_eq(w.mails, 2, "%s", w.sent);
+	w.problem[0].more = 1;
+	pass(60);
+	w.problem[0].more = 0;
+	w.problem[0].detail = "the datastore is not mounted";
+	pass(60);
+	cr_assert_eq(w.mails, 4, "%s", w.sent);
 }
 
 Test(notify, growth_is_told_whichever_culprit_the_status_names)
@@ -825,6 +846,16 @@ Test(notify, a_voter_that_boots_tells_what_nobody_has_told)
 	boot(1);
 	pass(60);
 	cr_assert_str_eq(w.sent, "66.5:2 began core-down;76.5:2 began schedule-failed;");
+}
+
+Test(notify, another_voter_mails_an_address_that_one_relay_refuses)
+{
+	w.second = "pager@example.org";
+	w.second_refused_by_first = true;
+	HAVE(CORE_DOWN, .server = 21);
+	pass(60);
+	cr_assert(count(w.sent_second, ";") == 1 && strstr(w.sent_second, ":2 began core-down;"), "%s",
+	          w.sent_second);
 }
 
 Test(notify, a_refused_address_holds_up_no_other_and_gets_its_mail_later)
