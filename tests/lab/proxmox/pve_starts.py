@@ -159,3 +159,9 @@ def firewall(lab):
         expect(list(starts(new))[2:] == [420, 423] and "Not started: 100." in said, said)
         write(f"{new.etc}/firewall/100.fw", ON)
         move_all(new, source, "pool", "--start", "--yes")
+
+        write(f"{old.etc}/ha/resources.cfg", "vm: 425\n\tstate started\n")
+        write(f"{old.etc}/firewall/425.fw", ON + "[RULES]\nGROUP absent\n")
+        add_guests(old, {425: ""})
+        said = new.command("move", source, 425, "--storage", "pool")
+        expect("onboot is off now" in said and "onboot" not in read(new.config_path(425)), f"a boot would start it unfiltered: {said}")

@@ -28,6 +28,7 @@ use PVE::Storage;
 
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Firewall;
 use Distcloud::Proxmox::HA;
 use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::Listing;
@@ -167,11 +168,13 @@ sub foresee ($self, $copy, $disks) {
 }
 
 # Returns the configuration with the onboot that the guest gets here, and whether it is meant to run. No move turns
-# onboot on for a guest with claims on the node.
-sub _plan_onboot ($self, $plan, $ha) {
+# onboot on for a guest with claims on the node, or one that would start without its firewall's rules.
+sub _plan_onboot ($self, $plan, $ha, $copy) {
     my $wanted = Distcloud::Proxmox::HA::as_onboot($plan->{config}, $ha);
     my $is_changed = $wanted ne $plan->{config};
     my $config = $self->{is_wary} || $is_changed ? Distcloud::Proxmox::Settings::without_onboot($wanted) : $wanted;
+    my @unfiltered = Distcloud::Proxmox::Firewall::lacks($copy->{firewall}, $copy->{datacenter_firewall});
+    $config = $plan->{config} if $is_changed && $ha eq 'started' && @unfiltered;
     push($plan->{notes}->@*, "its state in HA was $ha, and HA does not move: add it to this cluster's HA") if $ha;
     if ($config ne $wanted) {
         push($plan->{notes}->@*, 'onboot is off now: turn it on when you have checked the configuration');
@@ -184,7 +187,7 @@ sub _plan_onboot ($self, $plan, $ha) {
 sub _plan ($self, $copy, $disks, $number) {
     my $plan = $self->_translate($copy, $disks, $number, 0);
     my $ha = Distcloud::Proxmox::HA::saved_state($copy);
-    my ($config, $had_onboot) = $self->_plan_onboot($plan, $ha);
+    my ($config, $had_onboot) = $self->_plan_onboot($plan, $ha, $copy);
     my @renames;
     for my $volid (sort keys %$disks) {
         my $name = $plan->{names}{$volid};
