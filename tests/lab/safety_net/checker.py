@@ -151,7 +151,9 @@ class Checker:
             self.compare(run)
         hold("kept", all(any(one.guest == run.guest and not one.is_damaged for one in new) for run in gone),
              f"{names(gone)} went without a new run that restores")
-        check_retention.check_kept(model, gone, lambda run: run not in doubted and not run.has_fault and not (run in gone and run.is_damaged),
+        if ": reading " not in night.said:      # what the job's own verification finds, it finds after its deletions
+            doubted |= {run for run in model.runs if run.has_fault}
+        check_retention.check_kept(model, gone, lambda run: run not in doubted and not (run in gone and run.is_damaged),
                                    job.keep, night.time - job.min_age * job.night_s if night.clock_is_right else None)
         self.forget(gone)
         night.missed = len(model.guests) - len(new)
