@@ -91,6 +91,8 @@ def sealed(content):
 
 def backups():
     def look(state, words=("list target", "list target vm", "verify target"), forms=FORMS):
+        for record in pathlib.Path("target").rglob("*.damaged"):    # of the state before
+            record.unlink()
         return (run({"state": state, "command": f"backup {one}", "wall_ms": 1_578_000_000_000, "answers": {}}, form)
                 for one in words for form in forms)
     subprocess.run(["tar", "xf", RELEASED, "--strip-components=1", "machine/target"], check=True)
