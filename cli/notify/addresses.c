@@ -87,7 +87,9 @@ struct text_list addresses_send(struct notify_state *state, const struct channel
 		return (struct text_list){0};
 	FOR_EACH_IN(attempt, &attempts)
 		settle(state, attempt, now);
-	return needs_stand_in ? (struct text_list){0} : marks_of_events(&news);
+	if (needs_stand_in)
+		return (struct text_list){0};
+	return marks_of_events(&news);
 }
 
 /* What an address has missed must not arrive after the news that outdates it, which another voter may mail. */
