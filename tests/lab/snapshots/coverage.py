@@ -78,7 +78,8 @@ def count(cluster):
     os.symlink("/elsewhere/a.raw", f"{top}/linked/a.raw")
     has(cluster, "a disk that is a symbolic link", 2, 4, shop)
     shutil.rmtree(f"{top}/linked")
-    age(f"{top}/db", 6 * HOUR)
+    has(cluster, "that guest is gone", 2, 3, shop)
+    age(f"{top}/db", 6 * HOUR + 5)      # the cluster's clock has whole seconds, and ages are rounded down
     expect("status tells", "guests:   2 of 3 have a fresh backup, and the oldest last backup is 6 h old; 0 nightly jobs; see " in cluster.distcloud("status"))
     expect("image list tells", " 6h " in cluster.distcloud("image", "list", "/vm/db"))
     wanted = ("\ndistcloud_guests 3\n", "\ndistcloud_guests_backed_up 2\n", "\ndistcloud_guest_backup_oldest_seconds 216")
