@@ -148,7 +148,7 @@ def clocks(cluster):
         backup(cluster, "run", guest, "--to", new_target(cluster, f"clock{n}"), ahead=ahead)
         has(cluster, f"a clock at {ahead}", 1, 1, {})
         expect("it has the true age", cluster.status()["guests"]["oldest_age_s"] < 120)
-        age(guest, 37 * HOUR)
+        age(guest, 37 * HOUR + 5)
         has(cluster, "it grows old", 0, 1, {"/vm/web/a.raw": "old"})
     expect("image list tells", " 37h:old " in cluster.distcloud("image", "list"))
     age(guest, -100 * HOUR)
