@@ -193,7 +193,9 @@ bool growth_is_due(struct tracked_problem *problem, int64_t now, int64_t minute)
 	const bool is_news = has_new_reason(problem) || problem->more > problem->most;
 
 	judge_shrinking(problem, now, minute);
-	if (!problem->open || !problem->there || !is_news) {
+	if (problem->open && !problem->there)
+		return false; /* an interruption does not restart the delay */
+	if (!problem->open || !is_news) {
 		FIELD_CLEAR(problem, grown);
 		return false;
 	}

@@ -105,10 +105,10 @@ static void note_there(struct tracked_problem *problem, const struct look *look,
 		problem->began_ms = look->wall_ms;
 		problem->present = 0;
 		problem->returns = 0;
+	} else {
+		problem->present += elapsed; /* also after a gap: it may show at every second look */
 	}
-	if (problem->there)
-		problem->present += elapsed;
-	else if (problem->open)
+	if (!problem->there && problem->open)
 		problem->returns += 1;
 	problem->seen = look->now;
 	FIELD_CLEAR(problem, ended_ms);

@@ -352,6 +352,21 @@ Test(notify, a_second_failure_behind_the_first_is_told_and_its_flapping_is_no_fl
 	cr_assert_eq(w.mails, 5, "one that fails hours later is told too: %s", w.sent);
 }
 
+Test(notify, a_problem_at_every_second_look_is_told_and_so_is_its_growth)
+{
+	HAVE(SCHEDULE_FAILED, .name = "/a", .detail = "no");
+	w.look_ms = MINUTE;
+	w.voter[1].stopped = w.voter[2].stopped = true;
+	for (unsigned more = 0; more < 2; more++) {
+		w.problem[0].more = more;
+		for (unsigned look = 0; look < 60; look++) {
+			w.problems = look % 2;
+			pass(1);
+		}
+		cr_assert_eq(w.mails, 1 + more, "%s", w.sent);
+	}
+}
+
 static void begin_anew(void)
 {
 	end();
