@@ -145,7 +145,7 @@ static void load_run(struct history *h, struct run *r)
 		r->fault = files_fault(h, r, dir);
 	r->has_damage_record = damage_is_recorded(h, r);
 	if (!r->fault && r->has_damage_record)
-		r->fault = run_fault(h, r, NULL, "has failed its last check by backup verify or a restore");
+		r->fault = run_fault(h, r, NULL, "has failed its last check");
 	if (!r->fault)
 		r->fault = parent_fault(h, r);
 	shut(dir);

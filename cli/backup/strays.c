@@ -116,7 +116,8 @@ void strays_name(const struct night *n, const struct place *source, const struct
 
 		if (row->former.n == 0 || !find_last_run(n, row, &one))
 			continue;
-		one.was_sought = one.entry->searched && strcmp(one.entry->searched, one.run) == 0;
+		one.was_sought = one.entry->searched && strcmp(one.entry->searched, one.run) == 0 &&
+		                 !has_stray(one.entry);
 		kept = arena_dup(ctl_arena(), &one, sizeof(one));
 		LIST_APPEND(ctl_arena(), &all, kept);
 		if (is_up_to_date(root, &one))
