@@ -88,8 +88,14 @@ class Guest:
         sent, written = self.sites.traffic() - traffic_before, report["write"]["io_bytes"]
         if sent < written:
             raise Doubtful(f"of {written} bytes only {sent} have left the site")
+        self.count_catching_up(report)
+
+    def count_catching_up(self, report: Report) -> None:
+        """A replica that still lags when its image is closed becomes stale. Its repair is part of the writes."""
+        began = time.monotonic()
         if self.system.left_a_replica_out():
-            raise Doubtful("a replica was left out")
+            self.system.wait_idle()
+            report["write"]["runtime"] += (time.monotonic() - began) * 1e3
 
     def commits(self, image: Image | None = None) -> Figure:
         """The mean time of a write of 4 KiB and its flush."""
@@ -153,6 +159,7 @@ class Guest:
         finally:
             copy.stop()
             report = copy.report(0)
+        self.count_catching_up(report)
         return Figure([*figure.values, rate(report["write"]) / MIB], [*figure.reports, report])
 
     def mixed(self, images: list[Image], flush_every: int) -> Report:
