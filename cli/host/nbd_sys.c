@@ -120,7 +120,8 @@ static bool choose(const struct ctl *c, const char *given, struct choice *ch)
 		            "default directory " CONFIG_NBD_DIRECTORY "; name that server's file with "
 		            "--config", ctl_shown(given), ctl_shown(c->config_path));
 	if (ch->servers > 1)
-		return fail("%s: several access servers here serve NBD; name the image on the mount of one",
+		return fail("%s: several access servers here serve NBD; name the image on the mount of one "
+		            "that is running",
 		            ctl_shown(given));
 	return true;
 }
