@@ -81,7 +81,7 @@ def disk_dies(reader, boxes, first, second, third):
 
     kill_disk(second)
     down = f"core server {dying} on st2"
-    (mail,) = arrives(boxes, f"error: {down} is down\n    since")
+    (mail,) = arrives(boxes, f"error: {down} is down, since its disk under")
     expect(f"distcloud disk replace {dying}" in mail.get_content() and mail["To"] == ADDRESS and mail["From"], str(mail))
     (mail,) = arrives(boxes, f"warning: {down} is dead, and its data has been rebuilt on the other disks of kanazawa\n    since")
     first.soon_says("distcloud status", "health:   healthy", f"{down} is dead")
