@@ -72,7 +72,7 @@ static bool replicas_are_there(const struct access *a)
 		sites += has;
 		lacking += lacks;
 	}
-	return lacking <= (sites >= REPLICAS ? 1 : 0);
+	return lacking <= (sites >= SITES_WANTED ? 1 : 0);
 }
 
 static bool enough(const struct access *a, bool hint)

@@ -10,14 +10,14 @@
 /* The fastest turn, in ns. Disks have several sizes. */
 static double measure(unsigned servers)
 {
-	const uint16_t sites[REPLICAS] = {1, 2, 3};
+	const uint16_t sites[SLOTS] = {1, 2, 3};
 	struct map *m = map_new(servers);
-	server_id_t out[REPLICAS];
+	server_id_t out[SLOTS];
 	nsec_t least = NSEC_NEVER;
 
 	for (; m->servers < servers; m->servers++)
 		m->server[m->servers] = (struct map_server){.id = m->servers + 1,
-		                                            .site = sites[m->servers % REPLICAS],
+		                                            .site = sites[m->servers % SITES_WANTED],
 		                                            .weight = 900u << m->servers % 4};
 	for (unsigned turn = 0; turn < TURNS; turn++) {
 		const nsec_t began = clock_boottime();

@@ -12,7 +12,7 @@
 
 #define SET_BITS 6
 #define WAYS 8
-#define SLOTS (WAYS << SET_BITS)
+#define COUNTERS (WAYS << SET_BITS)
 #define CLIENT_KEPT (600 * NSEC_SEC) /* without I/O; then another client may take its place */
 
 struct host_images {
@@ -20,8 +20,8 @@ struct host_images {
 	nsec_t used, reported;
 	struct io_sums all;           /* since the last report */
 	struct io_sums rest;
-	uint64_t ino[SLOTS], weight[SLOTS];
-	struct io_sums recent[SLOTS]; /* since the last report */
+	uint64_t ino[COUNTERS], weight[COUNTERS];
+	struct io_sums recent[COUNTERS]; /* since the last report */
 	unsigned listed;
 	struct report_image image[REPORT_IMAGES_MAX];
 };
@@ -63,7 +63,7 @@ static struct host_images *host_of(struct volume *v, const uint8_t *client)
 	return all->hosts == named ? host_add(v, no_client) : all->host[named];
 }
 
-/* SLOTS: the file is no candidate. */
+/* COUNTERS: the file is no candidate. */
 static unsigned slot_of(struct host_images *h, uint64_t ino, uint64_t weight)
 {
 	const unsigned first = (unsigned)(ino * 0x9e3779b97f4a7c15u >> (64 - SET_BITS)) * WAYS;
@@ -77,7 +77,7 @@ static unsigned slot_of(struct host_images *h, uint64_t ino, uint64_t weight)
 	}
 	if (h->weight[lightest] > weight) {
 		h->weight[lightest] -= weight;
-		return SLOTS;
+		return COUNTERS;
 	}
 	h->ino[lightest] = ino;
 	h->weight[lightest] = 0;
@@ -100,7 +100,7 @@ void images_add(struct volume *v, const struct vol_req *req, enum io_kind kind, 
 
 	h->used = v->now;
 	count(&h->all, kind, bytes, took);
-	if (slot == SLOTS)
+	if (slot == COUNTERS)
 		return;
 	h->weight[slot] += weight;
 	count(&h->recent[slot], kind, bytes, took);
@@ -144,7 +144,7 @@ static void list_image(struct volume *v, struct host_images *h, unsigned slot, u
 bool vol_report_host(struct volume *v, unsigned index, struct host_report *r)
 {
 	const nsec_t now = v->env->now(v->env);
-	struct ranked ranked[SLOTS];
+	struct ranked ranked[COUNTERS];
 	struct host_images *h;
 	unsigned n = 0;
 	uint64_t ms;
@@ -154,7 +154,7 @@ bool vol_report_host(struct volume *v, unsigned index, struct host_report *r)
 		return false;
 	h = v->meter.images.host[index];
 	ms = (uint64_t)((now - h->reported) / NSEC_MSEC);
-	for (unsigned i = 0; i < SLOTS; i++) {
+	for (unsigned i = 0; i < COUNTERS; i++) {
 		if (h->weight[i])
 			ranked[n++] = (struct ranked){h->weight[i], i};
 		h->weight[i] /= 2;

@@ -127,7 +127,7 @@ static void blame_core(struct wait_culprits *c, struct volume *v, server_id_t id
 /* The replicas that do not count for the record yet. */
 static void blame_record(struct wait_culprits *c, const struct record *r)
 {
-	for (unsigned i = 0; c && r && i < REPLICAS; i++) {
+	for (unsigned i = 0; c && r && i < SLOTS; i++) {
 		const struct block *b = r->b;
 
 		if (block_stale(b->f, b) >> i & 1)
@@ -139,11 +139,11 @@ static void blame_record(struct wait_culprits *c, const struct record *r)
 
 static void blame_replicas(struct wait_culprits *c, struct file *f, uint64_t no)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!c || !file_place(f, no, server))
 		return;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		blame_core(c, f->v, server[i], stale_mask(f, no, server) >> i & 1 ? "stale" : "pending");
 }
 
@@ -208,9 +208,9 @@ static enum wait_reason for_base(struct file *f, struct wait_culprits *c)
 
 static enum wait_reason for_home(struct file *f, struct wait_culprits *c)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
-	for (unsigned i = 0; c && i < REPLICAS && file_place(f, BLOCK_LOG, server); i++)
+	for (unsigned i = 0; c && i < SLOTS && file_place(f, BLOCK_LOG, server); i++)
 		if (f->recovery.log_home >> i & 1)
 			blame_core(c, f->v, server[i],
 			           f->recovery.log_waits == LOG_WAITS_BLANK ? "blank" : "pending");
@@ -245,9 +245,9 @@ static enum wait_reason for_recovery(struct file *f, struct wait_culprits *c)
 static enum wait_reason for_space(struct file *f, const struct vol_req *req, struct wait_culprits *c)
 {
 	for (uint64_t no = first_block(f, req); c && no <= last_block(f, req); no++) {
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 
-		for (unsigned i = 0; i < REPLICAS && file_place(f, no, server); i++) {
+		for (unsigned i = 0; i < SLOTS && file_place(f, no, server); i++) {
 			const struct peer *p = peer_peek(f->v, server[i]);
 
 			if (stale_mask(f, no, server) >> i & 1)
@@ -419,12 +419,12 @@ static enum wait_reason not_durable(struct file *f, const struct vol_req *req, s
 
 static enum wait_reason for_passive_stat(struct file *f, const struct vol_req *req, struct wait_culprits *c)
 {
-	server_id_t blank[REPLICAS];
+	server_id_t blank[SLOTS];
 	const enum wait_reason reason = passive_stat_waits(f, req, blank);
 
 	if (reason != WAIT_RECOVERY)
 		return reason == WAIT_UNKNOWN ? reason : for_leader(f->v, reason, c);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		blame(c, blank[i], "blank");
 	blame_asked(c, f);
 	return reason;

@@ -35,16 +35,16 @@ struct episode {
 };
 
 enum { BOOK_FAULTS, BOOK_LOCKS, BOOKS };
-#define SLOTS (EPISODES_MAX + 1) /* of a book; the last one is for all other requests */
+#define ENTRIES (EPISODES_MAX + 1) /* of a book; the last one is for all other requests */
 
 struct wait_log {
 	const struct vol_req *judged; /* this one and all older ones have an episode; NULL: none has */
-	struct episode episode[BOOKS * SLOTS]; /* req_state.episode is an index + 1 */
+	struct episode episode[BOOKS * ENTRIES]; /* req_state.episode is an index + 1 */
 	unsigned open;
 	nsec_t second_ends;
 	unsigned lines[BOOKS];        /* in this second */
 };
-static_assert(BOOKS * SLOTS < UINT8_MAX, "fits req_state.episode");
+static_assert(BOOKS * ENTRIES < UINT8_MAX, "fits req_state.episode");
 
 static double seconds(nsec_t time)
 {
@@ -55,7 +55,7 @@ static double seconds(nsec_t time)
 
 static struct episode *find_episode(struct wait_log *l, const struct vol_req *req, enum wait_reason reason)
 {
-	struct episode *book = &l->episode[(wait_is_fault(reason) ? BOOK_FAULTS : BOOK_LOCKS) * SLOTS];
+	struct episode *book = &l->episode[(wait_is_fault(reason) ? BOOK_FAULTS : BOOK_LOCKS) * ENTRIES];
 	struct episode *unused = &book[EPISODES_MAX];
 
 	for (unsigned i = EPISODES_MAX; i-- > 0;) {
@@ -143,14 +143,14 @@ static void log_episode(struct volume *v, unsigned index)
 		[BOOK_LOCKS] = {"volume.lock_wait", "volume.lock_wait_over"},
 	};
 	const struct episode *e = &v->wait_log->episode[index];
-	void (*log)(void *, const char *, const char *) = index < SLOTS ? v->ops->log : v->ops->note;
+	void (*log)(void *, const char *, const char *) = index < ENTRIES ? v->ops->log : v->ops->note;
 	char event[400], line[700];
 
 	if (e->logged)
 		snprintf(event, sizeof(event), "goes on after %.1f s", seconds(e->longest));
 	else
 		describe(e, event, sizeof(event));
-	if (index % SLOTS == EPISODES_MAX)
+	if (index % ENTRIES == EPISODES_MAX)
 		snprintf(line, sizeof(line), "requests=%u: too many to list; the %s %s", e->requests,
 		         e->logged ? "last" : "first", event);
 	else
@@ -158,7 +158,7 @@ static void log_episode(struct volume *v, unsigned index)
 		         vol_op_name(e->op), vol_wait_name(e->reason)->key, e->requests,
 		         e->path[0] ? e->path : "the request", event);
 	if (log)
-		log(v->ctx, keys[index / SLOTS][e->logged], line);
+		log(v->ctx, keys[index / ENTRIES][e->logged], line);
 }
 
 static void log_episodes(struct volume *v, struct wait_log *l)
@@ -171,9 +171,9 @@ static void log_episodes(struct volume *v, struct wait_log *l)
 		struct episode *e = &l->episode[i];
 
 		if (e->requests == 0 || (e->logged && e->waiting > 0) ||
-		    l->lines[i / SLOTS] == LINES_PER_SECOND)
+		    l->lines[i / ENTRIES] == LINES_PER_SECOND)
 			continue;
-		l->lines[i / SLOTS]++;
+		l->lines[i / ENTRIES]++;
 		log_episode(v, i);
 		if (e->logged) {
 			e->requests = 0;

@@ -78,7 +78,7 @@ static void say_stakes(FILE *out, const char *given, const struct durability_rep
 	fprintf(out,
 	        "- A commit is at first on %s: losing that together with the writer costs as much as "
 	        "losing the site.\n",
-	        plan->stakes.data_sites == REPLICAS
+	        plan->stakes.data_sites == SITES_WANTED
 	                ? "one disk"
 	                : "one disk, or on two if the file has two replicas there");
 	say_sites(out, "- In ", &plan->stakes.one_machine,

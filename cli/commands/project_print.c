@@ -44,7 +44,7 @@ static void print_notices(const struct project_details *p)
 {
 	if (p->summary.removing)
 		puts("notice:   it is being removed, and its files are being deleted");
-	if (p->data_sites < REPLICAS)
+	if (p->data_sites < SITES_WANTED)
 		puts("notice:   it has fewer than three sites, so a flush is worth only what \"safety\" says");
 	if (p->outside > 0)
 		printf("notice:   replicas outside its sites: %" PRIu64 "; they are being moved\n", p->outside);

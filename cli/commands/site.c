@@ -73,7 +73,7 @@ static enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 	if (reply.changed) {
 		printf("site %s: added; servers there can be started, with a configuration that has its "
 		       "section\n", name);
-		if (c->config->sites <= REPLICAS)
+		if (c->config->sites <= SITES_WANTED)
 			ctl_warn_of_two_sites();
 	} else {
 		printf("site %s: it is there already\n", name);

@@ -93,7 +93,7 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 	if (why->lost_two_disks) {
 		v->wrong++;
 		tell(v, "- %s lost: distcloud file recover PATH says what is left\n",
-		     list->n == REPLICAS ? "two of its three disks are" : "a disk that it needs is");
+		     list->n == SITES_WANTED ? "two of its three disks are" : "a disk that it needs is");
 		return;
 	}
 	if (why->crowded) {

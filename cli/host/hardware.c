@@ -90,11 +90,11 @@ const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const 
 /* Placement uses as many machines as the sites of a file's project have. */
 static bool replicas_lie_apart(const struct map *m, uint16_t site)
 {
-	if (!m || map_safety(m).machines < REPLICAS)
+	if (!m || map_safety(m).machines < SITES_WANTED)
 		return false;
 	for (const struct map_rule *rule = m->rule; rule < m->rule + m->rules; rule++)
 		if ((!site || rule->sites >> (site - 1) & 1) &&
-		    map_safety_in(m, rule->sites).machines < REPLICAS)
+		    map_safety_in(m, rule->sites).machines < SITES_WANTED)
 			return false;
 	return true;
 }

@@ -13,11 +13,6 @@
 
 /* --- the file's servers --- */
 
-static uint32_t last_move(const uint32_t moved[REPLICAS])
-{
-	return MAX(moved[0], MAX(moved[1], moved[2]));
-}
-
 /* The lowest number of a move by which a replica in that site counts. */
 static uint32_t move_to(const struct whereabouts *w, uint16_t site)
 {
@@ -25,7 +20,7 @@ static uint32_t move_to(const struct whereabouts *w, uint16_t site)
 
 	if (!w->site[0])
 		return 0;
-	return slots ? w->moved[__builtin_ctz(slots)] : last_move(w->moved) + 1;
+	return slots ? w->moved[__builtin_ctz(slots)] : slots_last_move(w->moved) + 1;
 }
 
 /* `site`: 0 if it is not known. */
@@ -86,11 +81,12 @@ static bool is_unseen(const void *ctx, server_id_t id)
 
 /* --- the layouts --- */
 
-static void add_layout(struct whereabouts *w, const struct map *m, const uint16_t site[REPLICAS])
+static void add_layout(struct whereabouts *w, const struct map *m, const uint16_t site[SLOTS])
 {
-	struct layout l = {m, {site[0], site[1], site[2]}};
-	server_id_t server[REPLICAS];
+	struct layout l = {.map = m};
+	server_id_t server[SLOTS];
 
+	memcpy(l.site, site, sizeof(l.site));
 	for (unsigned i = 0; i < w->layouts; i++)
 		if (w->layout[i].map == m && memcmp(w->layout[i].site, site, sizeof(l.site)) == 0)
 			return;
@@ -105,7 +101,7 @@ static void add_moves_to(struct plan *p, const struct map *m)
 {
 	struct whereabouts *w = &p->where;
 	const unsigned before = w->layouts;
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 
 	map_fit_sites(m, p->ino, w->site, site);
 	w->roams |= sites_distinct(w->site) && memcmp(site, w->site, sizeof(site)) != 0;
@@ -137,10 +133,10 @@ static bool is_left_out(const struct rescue *r, const struct plan *p, uint16_t s
 static uint64_t take_placement(struct plan *p)
 {
 	const struct msg_r_inode *i = &p->latest.fields;
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
-	const uint32_t moved[REPLICAS] = {i->moved0, i->moved1, i->moved2};
-	const uint64_t listed = placement_id(i->map, last_move(moved));
-	const uint64_t noted = placement_id(p->note.map, last_move(p->note.moved));
+	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
+	const uint32_t moved[SLOTS] = {i->moved0, i->moved1, i->moved2};
+	const uint64_t listed = placement_id(i->map, slots_last_move(moved));
+	const uint64_t noted = placement_id(p->note.map, slots_last_move(p->note.moved));
 	const bool by_note = p->has_note && (!i->map || placement_later(listed, noted));
 
 	memcpy(p->where.site, by_note ? p->note.site : site, sizeof(site));
@@ -151,7 +147,7 @@ static uint64_t take_placement(struct plan *p)
 /* In a cluster of three core servers at most, each has every block. */
 static void place_by_map_alone(struct whereabouts *w, const struct map *m)
 {
-	for (unsigned i = 0; m->servers <= REPLICAS && i < m->servers; i++)
+	for (unsigned i = 0; m->servers <= SITES_WANTED && i < m->servers; i++)
 		w->site[i] = m->server[i].site;
 }
 
@@ -165,7 +161,7 @@ static void find_layouts(struct rescue *r, struct plan *p)
 	/* Servers learn of a file's map late, but never early. */
 	for (const struct holding *h = p->holding; h < p->holding + r->disks; h++) {
 		version = MAX(version, (uint64_t)(uint32_t)h->rec.map);
-		w->moved_since |= placement_moved(h->rec.map) > last_move(w->moved);
+		w->moved_since |= placement_moved(h->rec.map) > slots_last_move(w->moved);
 	}
 	first = sources_map(r, version);
 	if (first && !w->site[0] && !w->moved_since)
@@ -180,7 +176,7 @@ static void find_layouts(struct rescue *r, struct plan *p)
 		if (r->map[i]->version > version)
 			add_moves_to(p, r->map[i]);
 	w->roams |= w->moved_since;
-	for (unsigned k = 0; k < REPLICAS && w->site[k]; k++)
+	for (unsigned k = 0; k < SLOTS && w->site[k]; k++)
 		w->roams |= is_left_out(r, p, w->site[k]);
 }
 
@@ -214,7 +210,7 @@ static bool may_be_alone(const struct seeing *s, const struct layout *l)
 static slot_sets_t quorums_of(const struct seeing *s, const struct layout *l)
 {
 	const struct msg_r_inode *i = &s->p->latest.fields;
-	const uint16_t listed[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t listed[SLOTS] = {i->site0, i->site1, i->site2};
 	const bool as_listed = memcmp(listed, l->site, sizeof(listed)) == 0;
 	/* A file that has just got its third site may have its last writes only where it came from. */
 	const bool small = !sites_distinct(l->site) || (listed[0] && !sites_distinct(listed));
@@ -227,13 +223,13 @@ static slot_sets_t quorums_of(const struct seeing *s, const struct layout *l)
 /* The sets of slots in which the block was seen. */
 static slot_sets_t seen_slots(const struct seeing *s, const struct layout *l, const uint64_t *block)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned slots = 0;
 
 	if (!block)
 		return slots_left(as_layout(l), is_unseen, s);
 	CHECK(map_place(l->map, l->site, s->p->ino, *block, server) == 0);
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		slots |= (unsigned)(server[k] && !is_unseen(s, server[k])) << k;
 	return slot_set(slots);
 }
@@ -278,10 +274,9 @@ bool layouts_are_all_seen(const struct rescue *r, const struct plan *p, uint64_t
 static bool places(const struct layout *l, const struct plan *p, const struct holding *h, uint64_t block)
 {
 	const server_id_t id = h->disk->server;
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
-	return map_place(l->map, l->site, p->ino, block, server) == 0 &&
-	       (server[0] == id || server[1] == id || server[2] == id);
+	return map_place(l->map, l->site, p->ino, block, server) == 0 && slot_of_server(server, id) < SLOTS;
 }
 
 enum belonging layouts_place(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block)
@@ -312,7 +307,7 @@ bool layouts_have_whole_site(const struct rescue *r, const struct plan *p, bool 
 	bool found = false;
 
 	*recorded = false;
-	for (unsigned k = 0; l && k < REPLICAS && l->site[k]; k++) {
+	for (unsigned k = 0; l && k < SLOTS && l->site[k]; k++) {
 		bool whole = true, records = true;
 
 		for (const struct map_server *s = l->map->server; s < l->map->server + l->map->servers; s++) {

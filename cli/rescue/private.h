@@ -92,12 +92,12 @@ struct candidate {
 
 struct layout {
 	const struct map *map;
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 };
 
 struct whereabouts {
-	uint16_t site[REPLICAS];  /* by the catalog or the note */
-	uint32_t moved[REPLICAS];
+	uint16_t site[SLOTS];  /* by the catalog or the note */
+	uint32_t moved[SLOTS];
 	struct layout *layout;    /* the last one that it surely had, then those that it may have got */
 	unsigned layouts;         /* 0: it is not known where its blocks belong */
 	bool moved_since;         /* a disk was filled for a later move */

@@ -19,7 +19,8 @@ typedef uint64_t session_id_t; /* given by the catalog, never reused; 0 is none 
 #define BLOCK_ATTR UINT64_MAX /* the block number of a file's attribute record: one page */
 #define BLOCK_LOG (BLOCK_ATTR - 1) /* ... and of its intent log. Blocks below it have data */
 #define FILE_BYTES_MAX ((uint64_t)64 << 40)
-#define REPLICAS 3
+#define SLOTS 4        /* the most replicas that a block can have. Unused slots are empty */
+#define SITES_WANTED 3 /* the most sites that it has. The inode stores the sites of so many slots */
 #define SITES_MAX 64
 #define SERVERS_MAX 1024
 #define NAME_BYTES_MAX 255

@@ -86,9 +86,9 @@ bool map_allows_site(const struct map *m, file_id_t file, uint16_t site)
 	return site == 0 || sites == SITES_ALL || (site <= SITES_MAX && sites >> (site - 1) & 1);
 }
 
-bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[REPLICAS])
+bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[SLOTS])
 {
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (!map_allows_site(m, file, sites[k]))
 			return false;
 	return true;

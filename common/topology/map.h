@@ -65,7 +65,7 @@ const struct map_server *map_find_server(const struct map *m, server_id_t id); /
 uint64_t map_project_sites(const struct map *m, project_t project);
 void map_set_project_sites(struct map *m, project_t project, uint64_t sites);
 bool map_allows_site(const struct map *m, file_id_t file, uint16_t site); /* true for 0, an empty slot */
-bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[REPLICAS]);
+bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[SLOTS]);
 
 /* Parses "10.1.0.0/16" or "fd00::/64". -EINVAL. */
 MUST_CHECK int prefix_parse(const char *text, struct prefix *out);
@@ -80,14 +80,14 @@ uint16_t map_site_of(const struct map_site *sites, unsigned n, const char *addr)
 /* Chooses the replica sites of a new file: home first when it has core servers, then weighted
  * rendezvous over the other sites, among those that its project may use. -ENOSPC when these have no core
  * server. */
-MUST_CHECK int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[REPLICAS]);
+MUST_CHECK int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[SLOTS]);
 
 /* The replica sites by this map of a file that has `now`: as safe as a new file's, with few changes. They
  * are `now` if that is as safe, and all 0 if the map has no core server. */
-void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[REPLICAS], uint16_t out[REPLICAS]);
+void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS], uint16_t out[SLOTS]);
 /* The servers of a block; 0 for an empty slot. -ENOENT when the map cannot provide them. */
-MUST_CHECK int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t file,
-                         uint64_t block, server_id_t out[REPLICAS]);
+MUST_CHECK int map_place(const struct map *m, const uint16_t sites[SLOTS], file_id_t file,
+                         uint64_t block, server_id_t out[SLOTS]);
 
 /* How many core servers of that site are in one of the maps only, or have another share. 0: blocks lie where
  * they lay. 1: of the servers of a block at most one is another, however many replicas it has there. */
@@ -126,7 +126,7 @@ struct map_safety map_safety_in(const struct map *m, uint64_t sites); /* if only
 unsigned map_site_servers(const struct map *m, uint16_t site);
 bool map_same_machine(const struct map_server *a, const struct map_server *b);
 /* A server of each machine of the site, in the order of their names. Returns how many: three at most. */
-unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[REPLICAS]);
+unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[SITES_WANTED]);
 /* How many core servers of the site are in both maps, on different machines. */
 unsigned map_site_renamed(const struct map *a, const struct map *b, uint16_t site);
 

@@ -106,21 +106,21 @@ unsigned map_site_changes(const struct map *a, const struct map *b, uint16_t sit
 /* --- the sites of a file --- */
 
 /* 2: the site has a machine without a replica of the block. 1: only a disk. 0: neither. */
-static unsigned spare_in(const struct map *m, const uint16_t sites[REPLICAS], uint16_t site)
+static unsigned spare_in(const struct map *m, const uint16_t sites[SLOTS], uint16_t site)
 {
 	const unsigned used = slots_count(slots_in_site(sites, site));
-	const struct map_server *machine[REPLICAS];
+	const struct map_server *machine[SITES_WANTED];
 
 	return used < map_site_machines(m, site, machine) ? 2 : used < map_site_servers(m, site);
 }
 
 /* Fewer than three sites have servers: the one that gets another replica; 0: none has a disk left. */
-static uint16_t repeat_site(const struct map *m, const uint16_t now[REPLICAS], const uint16_t out[REPLICAS])
+static uint16_t repeat_site(const struct map *m, const uint16_t now[SLOTS], const uint16_t out[SLOTS])
 {
 	unsigned best_score = 0;
 	uint16_t best = 0;
 
-	for (unsigned k = 0; k < REPLICAS && out[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && out[k]; k++) {
 		const unsigned spare = spare_in(m, out, out[k]);
 		const unsigned score = 2 * spare + (slots_count(slots_in_site(now, out[k])) > 1);
 
@@ -132,34 +132,34 @@ static uint16_t repeat_site(const struct map *m, const uint16_t now[REPLICAS], c
 	return best;
 }
 
-static bool same_sites(const uint16_t a[REPLICAS], const uint16_t b[REPLICAS])
+static bool same_sites(const uint16_t a[SLOTS], const uint16_t b[SLOTS])
 {
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (slots_count(slots_in_site(a, a[k])) != slots_count(slots_in_site(b, a[k])))
 			return false;
 	return true;
 }
 
-void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[REPLICAS], uint16_t out[REPLICAS])
+void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS], uint16_t out[SLOTS])
 {
 	unsigned n = 0;
 
-	memset(out, 0, sizeof(uint16_t[REPLICAS]));
-	for (unsigned k = 0; k < REPLICAS; k++)
+	memset(out, 0, sizeof(uint16_t[SLOTS]));
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (now[k] && !slots_in_site(out, now[k]) && site_weight(m, now[k]) > 0 &&
 		    map_allows_site(m, file, now[k]))
 			out[n++] = now[k];
-	while (n < REPLICAS && (out[n] = map_best_site(m, file, out, n)) != 0)
+	while (n < SITES_WANTED && (out[n] = map_best_site(m, file, out, n)) != 0)
 		n++;
-	while (n < REPLICAS && (out[n] = repeat_site(m, now, out)) != 0)
+	while (n < SITES_WANTED && (out[n] = repeat_site(m, now, out)) != 0)
 		n++;
 	if (same_sites(now, out))
-		memcpy(out, now, sizeof(uint16_t[REPLICAS]));
+		memcpy(out, now, sizeof(uint16_t[SLOTS]));
 }
 
-int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[REPLICAS])
+int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[SLOTS])
 {
-	map_fit_sites(m, file, (uint16_t[REPLICAS]){home}, out);
+	map_fit_sites(m, file, (uint16_t[SLOTS]){home}, out);
 	return out[0] ? 0 : -ENOSPC;
 }
 
@@ -243,7 +243,7 @@ static const struct map_server *next_best(const struct map *m, const struct choi
  * machine are in the order of their ids. */
 static void order_by_machine(const struct map *m, const struct map_server **chosen, unsigned n)
 {
-	const struct map_server *machine[REPLICAS], *first = chosen[0];
+	const struct map_server *machine[SITES_WANTED], *first = chosen[0];
 	const unsigned machines = n > 1 ? map_site_machines(m, first->site, machine) : 0;
 	bool swap = false;
 
@@ -259,13 +259,13 @@ static void order_by_machine(const struct map *m, const struct map_server **chos
 	}
 }
 
-int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t file, uint64_t block,
-              server_id_t out[REPLICAS])
+int map_place(const struct map *m, const uint16_t sites[SLOTS], file_id_t file, uint64_t block,
+              server_id_t out[SLOTS])
 {
-	memset(out, 0, sizeof(server_id_t[REPLICAS]));
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	memset(out, 0, sizeof(server_id_t[SLOTS]));
+	for (unsigned i = 0; i < SLOTS; i++) {
 		const unsigned slots = slots_in_site(sites, sites[i]);
-		const struct map_server *chosen[REPLICAS] = {0};
+		const struct map_server *chosen[SLOTS] = {0};
 		unsigned n;
 
 		if (!sites[i] || out[i])
@@ -276,7 +276,7 @@ int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t fil
 				return -ENOENT;
 		}
 		order_by_machine(m, chosen, n);
-		for (unsigned k = REPLICAS; k-- > i;)
+		for (unsigned k = SLOTS; k-- > i;)
 			if (slots >> k & 1)
 				out[k] = chosen[--n]->id;
 	}

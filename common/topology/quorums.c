@@ -3,11 +3,11 @@
 #define DOUBLED 5u /* of three slots on two machines, these share one (placement.c) */
 #define SINGLE  2u
 
-unsigned sites_count(const uint16_t sites[REPLICAS])
+unsigned sites_count(const uint16_t sites[SLOTS])
 {
 	unsigned n = 0;
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		n += slots_first_in_site(sites, k);
 	return n;
 }
@@ -16,13 +16,13 @@ slot_sets_t quorums_usual(struct map_layout l)
 {
 	const unsigned used = slots_used(l.site);
 	const bool one_site = slots_in_site(l.site, l.site[0]) == used;
-	const struct map_server *machine[REPLICAS];
+	const struct map_server *machine[SITES_WANTED];
 	slot_sets_t list = 0;
 
-	if (slots_count(used) < REPLICAS)
+	if (slots_count(used) < SITES_WANTED)
 		return slot_set(used);
-	for (unsigned i = 0; i < REPLICAS; i++)
-		for (unsigned j = i + 1; j < REPLICAS; j++)
+	for (unsigned i = 0; i < SITES_WANTED; i++)
+		for (unsigned j = i + 1; j < SITES_WANTED; j++)
 			if (one_site || l.site[i] != l.site[j])
 				list |= slot_set(1u << i | 1u << j);
 	if (one_site && map_site_machines(l.map, l.site[0], machine) == 2)
@@ -30,7 +30,7 @@ slot_sets_t quorums_usual(struct map_layout l)
 	return list;
 }
 
-bool quorums_depend_on(slot_sets_t list, const uint16_t sites[REPLICAS], uint16_t site)
+bool quorums_depend_on(slot_sets_t list, const uint16_t sites[SLOTS], uint16_t site)
 {
 	const unsigned here = slots_in_site(sites, site);
 
@@ -79,7 +79,7 @@ static slot_sets_t lost_of_two(const struct absence *a, const struct map_server 
 	const unsigned first = slots & -slots;
 	slot_sets_t family = 0;
 
-	if (slots != SLOTS_ALL)
+	if (slots != SLOTS_STORED)
 		return slot_set((n[0].missing ? first : 0) | (n[1].missing ? slots & ~first : 0));
 	for (unsigned doubled = 0; doubled < 2; doubled++)
 		FOR_EACH_SLOT_SET(part, n[doubled].servers > 1 ? any_of(DOUBLED, n[doubled].missing) : 0)
@@ -90,7 +90,7 @@ static slot_sets_t lost_of_two(const struct absence *a, const struct map_server 
 /* The sets of the site's slots that a block may have on missing servers. */
 static slot_sets_t lost_in_site(const struct absence *a, uint16_t site, unsigned slots)
 {
-	const struct map_server *machine[REPLICAS], *hit[REPLICAS];
+	const struct map_server *machine[SITES_WANTED], *hit[SITES_WANTED];
 	unsigned servers = 0, hits = 0, machines;
 
 	for (const struct map_server *s = a->map->server; s < a->map->server + a->map->servers; s++) {
@@ -101,13 +101,13 @@ static slot_sets_t lost_in_site(const struct absence *a, uint16_t site, unsigned
 		servers++;
 		while (k < hits && !map_same_machine(s, hit[k]))
 			k++;
-		if (k == hits && hits < REPLICAS)
+		if (k == hits && hits < SITES_WANTED)
 			hit[hits++] = s;
 	}
 	if (servers == 0 || slots_count(slots) == 1)
 		return any_of(slots, servers);
 	machines = map_site_machines(a->map, site, machine);
-	if (machines == 2 && (slots == SLOTS_ALL || machine[0]->machine[0]))
+	if (machines == 2 && (slots == SLOTS_STORED || machine[0]->machine[0]))
 		return lost_of_two(a, machine, slots);
 	if (machines == 1 && servers == 1 && map_site_servers(a->map, site) == 2)
 		return slot_set(hit[0] == machine[0] ? slots & -slots : slots & (slots - 1));
@@ -119,7 +119,7 @@ slot_sets_t slots_left(struct map_layout l, bool (*missing)(const void *ctx, ser
 	const struct absence a = {l.map, missing, ctx};
 	slot_sets_t left = slot_set(slots_used(l.site));
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (slots_first_in_site(l.site, k))
 			left = slot_sets_without(left,
 			                         lost_in_site(&a, l.site[k], slots_in_site(l.site, l.site[k])));

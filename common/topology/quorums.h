@@ -1,7 +1,7 @@
 /* Quorums: the sets of a file's replicas that may confirm a flush (docs/internals/design.md). Pure.
  *
- * A file has up to three *slots*, each in a site. A set of slots is a mask. A family of such sets has one bit
- * for each mask, which leaves space for a fourth slot. The file's *list* of quorums is such a family.
+ * A file has up to four *slots*, each in a site. A set of slots is a mask. A family of such sets has one bit
+ * for each mask. The file's *list* of quorums is such a family.
  *
  * Two predicates serve two purposes (trap R1). A flush needs slots that *contain* a listed quorum. A recovery
  * needs slots that *meet* every listed quorum. */
@@ -12,7 +12,8 @@
 
 typedef uint16_t slot_sets_t;
 
-#define SLOTS_ALL ((1u << REPLICAS) - 1)
+#define SLOTS_ALL ((1u << SLOTS) - 1)
+#define SLOTS_STORED ((1u << SITES_WANTED) - 1) /* those whose sites are in the inode */
 #define FOR_EACH_SLOT_SET(slots, family) \
 	for (unsigned slots = 0; slots <= SLOTS_ALL; slots++) \
 		if ((family) >> slots & 1)
@@ -43,21 +44,21 @@ static inline bool slots_meet(unsigned slots, slot_sets_t list)
 }
 
 /* Site 0: the empty slots. */
-static inline unsigned slots_in_site(const uint16_t sites[REPLICAS], uint16_t site)
+static inline unsigned slots_in_site(const uint16_t sites[SLOTS], uint16_t site)
 {
 	unsigned slots = 0;
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		slots |= (unsigned)(sites[k] == site) << k;
 	return slots;
 }
 
-static inline bool slots_first_in_site(const uint16_t sites[REPLICAS], unsigned k)
+static inline bool slots_first_in_site(const uint16_t sites[SLOTS], unsigned k)
 {
 	return sites[k] != 0 && !(slots_in_site(sites, sites[k]) & ((1u << k) - 1));
 }
 
-static inline unsigned slots_used(const uint16_t sites[REPLICAS])
+static inline unsigned slots_used(const uint16_t sites[SLOTS])
 {
 	return SLOTS_ALL & ~slots_in_site(sites, 0);
 }
@@ -67,19 +68,41 @@ static inline unsigned slots_count(unsigned slots)
 	return (unsigned)__builtin_popcount(slots);
 }
 
+/* SLOTS: the server has no replica of the block. */
+static inline unsigned slot_of_server(const server_id_t server[SLOTS], server_id_t id)
+{
+	unsigned k = 0;
+
+	while (k < SLOTS && server[k] != id)
+		k++;
+	return k;
+}
+
+/* The number of the file's latest move. The fourth slot has no number of its own. */
+static inline uint32_t slots_last_move(const uint32_t moved[SLOTS])
+{
+	return MAX(moved[0], MAX(moved[1], moved[2]));
+}
+
+/* The slots among which reads rotate from block to block. */
+static inline unsigned slots_rotation(const uint16_t sites[SLOTS])
+{
+	return sites[SITES_WANTED] ? SLOTS : SITES_WANTED;
+}
+
 /* True for three replicas in three sites. */
-static inline bool sites_distinct(const uint16_t sites[REPLICAS])
+static inline bool sites_distinct(const uint16_t sites[SLOTS])
 {
 	return sites[2] != 0 && sites[0] != sites[1] && sites[0] != sites[2] && sites[1] != sites[2];
 }
 
-unsigned sites_count(const uint16_t sites[REPLICAS]); /* different ones */
+unsigned sites_count(const uint16_t sites[SLOTS]); /* different ones */
 
 /* The list of a file for which none is stored (P1, trap A12): the pairs in different sites. In a single site
  * they are those on different machines, or all if it has one machine. A single copy is its own quorum. */
 slot_sets_t quorums_usual(struct map_layout l);
 /* True if the file has several sites, and a listed quorum lies within this one. */
-bool quorums_depend_on(slot_sets_t list, const uint16_t sites[REPLICAS], uint16_t site);
+bool quorums_depend_on(slot_sets_t list, const uint16_t sites[SLOTS], uint16_t site);
 
 /* The sets of slots that a block may be left with while the servers are away for which missing() is true.
  * It errs towards fewer slots. */

@@ -15,11 +15,11 @@ bool map_same_machine(const struct map_server *a, const struct map_server *b)
 	return a->id == b->id || (a->site == b->site && a->machine[0] && strcmp(a->machine, b->machine) == 0);
 }
 
-unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[REPLICAS])
+unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[SITES_WANTED])
 {
 	unsigned n = 0;
 
-	for (const struct map_server *s = m->server; s < m->server + m->servers && n < REPLICAS; s++) {
+	for (const struct map_server *s = m->server; s < m->server + m->servers && n < SITES_WANTED; s++) {
 		unsigned k = 0;
 
 		while (k < n && !map_same_machine(s, out[k]))
@@ -41,16 +41,16 @@ static bool is_among(uint64_t sites, uint16_t site)
 struct map_safety map_safety_in(const struct map *m, uint64_t sites)
 {
 	struct map_safety n = {0};
-	const struct map_server *machine[REPLICAS];
+	const struct map_server *machine[SITES_WANTED];
 
-	for (unsigned i = 0; i < m->servers && n.copies < REPLICAS; i++)
+	for (unsigned i = 0; i < m->servers && n.copies < SITES_WANTED; i++)
 		n.copies += is_among(sites, m->server[i].site);
-	for (unsigned i = 0; i < m->sites && n.sites < REPLICAS; i++) {
+	for (unsigned i = 0; i < m->sites && n.sites < SITES_WANTED; i++) {
 		const uint16_t site = m->site[i].id;
 		const unsigned machines = is_among(sites, site) ? map_site_machines(m, site, machine) : 0;
 
 		n.sites += machines > 0;
-		n.machines = MIN(n.machines + machines, (unsigned)REPLICAS);
+		n.machines = MIN(n.machines + machines, (unsigned)SITES_WANTED);
 	}
 	return n;
 }
@@ -118,7 +118,7 @@ unsigned map_layouts_share(struct map_layout a, struct map_layout b)
 {
 	unsigned n = 0;
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (slots_first_in_site(a.site, k))
 			n += site_shares(a, b, a.site[k]);
 	return n;

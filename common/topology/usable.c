@@ -60,11 +60,11 @@ static uint64_t several_copies(const struct map *m, uint16_t site, const uint64_
 	return most;
 }
 
-static uint64_t in_sites(const struct map *m, const uint16_t site[REPLICAS], const uint64_t *bytes)
+static uint64_t in_sites(const struct map *m, const uint16_t site[SLOTS], const uint64_t *bytes)
 {
 	uint64_t most = UINT64_MAX;
 
-	for (unsigned k = 0; k < REPLICAS && site[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && site[k]; k++) {
 		const unsigned copies = slots_count(slots_in_site(site, site[k]));
 
 		most = MIN(most, copies > 1 ? several_copies(m, site[k], bytes, copies)
@@ -76,7 +76,7 @@ static uint64_t in_sites(const struct map *m, const uint16_t site[REPLICAS], con
 uint64_t map_usable(const struct map *m, file_id_t file, const uint64_t *bytes)
 {
 	uint64_t room[SITES_MAX], most = UINT64_MAX;
-	uint16_t id[SITES_MAX], site[REPLICAS];
+	uint16_t id[SITES_MAX], site[SLOTS];
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < m->sites; i++) {
@@ -84,8 +84,8 @@ uint64_t map_usable(const struct map *m, file_id_t file, const uint64_t *bytes)
 		room[n] = one_copy(m, id[n], bytes);
 		n += map_site_servers(m, id[n]) > 0 && map_allows_site(m, file, id[n]);
 	}
-	if (n >= REPLICAS)
-		return fits(room, n, REPLICAS);
+	if (n >= SITES_WANTED)
+		return fits(room, n, SITES_WANTED);
 	for (unsigned i = 0; i < n; i++)
 		if (map_choose_sites(m, file, id[i], site) == 0)
 			most = MIN(most, in_sites(m, site, bytes));

@@ -44,7 +44,7 @@ void attr_note_encode(const struct attr_note *n, uint8_t page[PAGE_BYTES])
 {
 	put_u32le(page + 60, NOTE_MAGIC);
 	put_u64le(page + 64, n->map);
-	for (size_t i = 0; i < REPLICAS; i++) {
+	for (size_t i = 0; i < SITES_WANTED; i++) {
 		put_u16le(page + 72 + 2 * i, n->site[i]);
 		put_u32le(page + 78 + 4 * i, n->moved[i]);
 	}
@@ -102,10 +102,10 @@ int attr_note_decode(const uint8_t page[PAGE_BYTES], struct attr_note *out)
 
 	if (magic != NOTE_MAGIC && magic != CLONE_MAGIC)
 		return magic ? ERR_CORRUPT : -ENOENT;
-	out->map = cursor_u64(&c);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	*out = (struct attr_note){.map = cursor_u64(&c)};
+	for (unsigned i = 0; i < SITES_WANTED; i++)
 		out->site[i] = cursor_u16(&c);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SITES_WANTED; i++)
 		out->moved[i] = cursor_u32(&c);
 	out->block_shift = cursor_u8(&c);
 	out->mode = cursor_u32(&c);

@@ -30,8 +30,8 @@ struct attr_record {
 
 struct attr_note {
 	uint64_t map;
-	uint16_t site[REPLICAS];
-	uint32_t moved[REPLICAS];
+	uint16_t site[SLOTS];
+	uint32_t moved[SLOTS];
 	uint8_t block_shift;
 	uint32_t mode, uid, gid;
 	struct span path; /* decoded: it points into the page */

@@ -146,7 +146,7 @@ bool change_run_take(struct cursor *c, struct change_run *out)
 uint8_t *layer_place_put(uint8_t *out, const struct layer_place *p)
 {
 	put_u64le(out, p->map);
-	for (size_t i = 0; i < REPLICAS; i++) {
+	for (size_t i = 0; i < SITES_WANTED; i++) {
 		put_u16le(out + 8 + 2 * i, p->site[i]);
 		put_u32le(out + 14 + 4 * i, p->moved[i]);
 	}
@@ -159,10 +159,10 @@ uint8_t *layer_place_put(uint8_t *out, const struct layer_place *p)
 
 bool layer_place_take(struct cursor *c, struct layer_place *out)
 {
-	out->map = cursor_u64(c);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	*out = (struct layer_place){.map = cursor_u64(c)};
+	for (unsigned i = 0; i < SITES_WANTED; i++)
 		out->site[i] = cursor_u16(c);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SITES_WANTED; i++)
 		out->moved[i] = cursor_u32(c);
 	out->doubted = cursor_u8(c) != 0;
 	out->stale.len = cursor_u32(c);

@@ -121,8 +121,8 @@ bool change_run_take(struct cursor *c, struct change_run *out); /* false at the 
 
 struct layer_place {
 	uint64_t map;
-	uint16_t site[REPLICAS];
-	uint32_t moved[REPLICAS];
+	uint16_t site[SLOTS];
+	uint32_t moved[SLOTS];
 	bool doubted; /* its stale map may lack something until the file has been recovered */
 	struct span stale;
 };

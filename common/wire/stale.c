@@ -155,7 +155,7 @@ int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned repli
 	const uint8_t bit = (uint8_t)(1u << replica);
 
 	CHECK(first <= last);
-	CHECK(replica < REPLICAS);
+	CHECK(replica < SLOTS);
 	FOR_EACH_SLOT_SET(mask, stale_masks(s, first, last))
 		if (!(allowed >> (mask | bit) & 1))
 			return -EBUSY;
@@ -181,7 +181,7 @@ int stale_add_beside(struct stale_map *s, uint64_t first, uint64_t last, unsigne
 {
 	if (s->n > BESIDE_RUNS_MAX && last > first)
 		(void)stale_coarsen(s, BESIDE_RUNS_MAX);
-	return stale_add(s, first, last, replica, (slot_sets_t)~slot_set(SLOTS_ALL));
+	return stale_add(s, first, last, replica, (slot_sets_t)~slot_set(SLOTS_STORED));
 }
 
 slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last)
@@ -224,7 +224,7 @@ void stale_clear(struct stale_map *s, uint64_t first, uint64_t last, unsigned re
 	uint8_t bit = (uint8_t)(1u << replica);
 
 	CHECK(first <= last);
-	CHECK(replica < REPLICAS);
+	CHECK(replica < SLOTS);
 	split(s, first);
 	if (last < UINT64_MAX)
 		split(s, last + 1);
@@ -307,7 +307,7 @@ static bool take_run(struct stale_map *s, struct stale_run run)
 		stale_add_server(s, (server_id_t)run.first);
 		return true;
 	}
-	if (run.mask == 0 || run.mask >= SLOTS_ALL || run.first > run.last || s->n == STALE_RUNS_MAX ||
+	if (run.mask == 0 || run.mask >= SLOTS_STORED || run.first > run.last || s->n == STALE_RUNS_MAX ||
 	    (s->n > 0 && s->runs[s->n - 1].last >= run.first))
 		return false;
 	insert(s, s->n, run);

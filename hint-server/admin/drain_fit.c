@@ -134,7 +134,7 @@ static char *to_other_sites(const struct estimate *e)
 	}
 	for (unsigned k = 1; k <= SITES_MAX; k++) {
 		const struct site_sum *s = &e->of[k];
-		const uint64_t one = DIV_UP(all, REPLICAS), has = s->leaves + s->stays;
+		const uint64_t one = DIV_UP(all, SITES_WANTED), has = s->leaves + s->stays;
 		const uint64_t lacks = e->incomplete ? moves : one - MIN(has, one);
 		const uint64_t space = s->takes - MIN(s->leaves, s->takes);
 
@@ -163,9 +163,9 @@ static bool changes_shape(struct hint *h, server_id_t server, uint16_t site)
 	const struct map *map = catalog_map(h->catalog);
 	const unsigned sites = catalog_safety_without(h->catalog, server, site).sites;
 
-	return sites < REPLICAS &&
+	return sites < SITES_WANTED &&
 	       (!server ||
-	        map_site_servers(map, map_find_server(map, server)->site) - 1 < REPLICAS + 1 - sites);
+	        map_site_servers(map, map_find_server(map, server)->site) - 1 < SITES_WANTED + 1 - sites);
 }
 
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)

@@ -74,7 +74,7 @@ static bool has_access_server(struct hint *h, uint16_t site, uint64_t ino)
 static void add_shape(struct hint *h, struct arena *a, struct durability_stakes *o, uint64_t ino)
 {
 	const struct map *map = catalog_map(h->catalog);
-	const struct map_server *machine[REPLICAS];
+	const struct map_server *machine[SITES_WANTED];
 
 	for (const struct map_site *s = map->site; s < map->site + map->sites; s++) {
 		const unsigned n =
@@ -90,7 +90,7 @@ static void add_shape(struct hint *h, struct arena *a, struct durability_stakes 
 static void list_written(struct hint *h, struct arena *a, struct written_file_list *list,
                          const struct catalog_inode *i, server_id_t writer)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_server s = {0};
 

@@ -52,7 +52,7 @@ static struct logged_file describe_log(struct hint *h, struct arena *a, const st
 	                        .state = log->home ? shown_state(found.state) : INTENT_TAKEN_OVER,
 	                        .writer.id = writer ? writer->server : 0, .cause = causes[found.state]};
 
-	for (unsigned k = 0; k < REPLICAS && found.server[k]; k++)
+	for (unsigned k = 0; k < SLOTS && found.server[k]; k++)
 		numbers_append(a, &o.servers, found.server[k]);
 	if (found.state == LOG_HOME_SILENT)
 		FIELD_SET(&o, silent_ms, (uint64_t)(found.silent / NSEC_MSEC));

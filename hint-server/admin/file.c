@@ -34,13 +34,13 @@ static void add_state(struct arena *a, struct text_list *list, const struct cata
 static void add_stale_runs(struct hint *h, struct arena *a, struct regular_file *o,
                            const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	struct stale_map stale;
 
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	for (unsigned n = 0; n < stale.n && n < STALE_RUNS_SHOWN_MAX; n++)
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SLOTS; k++)
 			if (stale.runs[n].mask >> k & 1)
 				LIST_NEW(a, &o->stale_runs, .site = arena_text(a, hint_site_name(h, site[k])),
 				         .first = stale.runs[n].first, .last = stale.runs[n].last);
@@ -58,11 +58,11 @@ struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const s
 	FOR_EACH_SLOT_SET(slots, file.quorums) {
 		struct replica_set *quorum = LIST_NEW(a, &o.sets, 0);
 
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SLOTS; k++)
 			if (slots >> k & 1)
 				numbers_append(a, &quorum->replicas, k);
 	}
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (slots_first_in_site(file.site, k) &&
 		    quorums_depend_on(file.quorums, file.site, file.site[k]))
 			LIST_APPEND(a, &o.alone, arena_text(a, hint_site_name(h, file.site[k])));
@@ -72,15 +72,15 @@ struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const s
 /* True if the replica that moved here last is still incomplete. */
 static bool is_moving(struct hint *h, const struct catalog_inode *i)
 {
-	const uint32_t moved[REPLICAS] = {i->fields.moved0, i->fields.moved1, i->fields.moved2};
-	uint32_t last = MAX(moved[0], MAX(moved[1], moved[2]));
+	const uint32_t moved[SLOTS] = {i->fields.moved0, i->fields.moved1, i->fields.moved2};
+	uint32_t last = slots_last_move(moved);
 	struct stale_map stale;
 	bool moving = false;
 
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	for (unsigned n = 0; n < stale.n && last > 0; n++)
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SITES_WANTED; k++)
 			moving |= moved[k] == last && (stale.runs[n].mask >> k & 1);
 	stale_fini(&stale);
 	return moving;
@@ -88,14 +88,14 @@ static bool is_moving(struct hint *h, const struct catalog_inode *i)
 
 static struct regular_file describe_data(struct hint *h, struct arena *a, const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	struct regular_file o = {.home = arena_text(a, hint_site_name(h, site[0])), .epoch = i->fields.epoch,
 	                         .block_bytes = (uint64_t)1 << i->fields.block_shift, .map = i->fields.map,
 	                         .quorums = file_quorum_report(h, a, i), .moving = is_moving(h, i)};
 	struct catalog_session s = {0};
 	uint64_t accepted;
 
-	for (unsigned k = 0; k < REPLICAS && site[k]; k++)
+	for (unsigned k = 0; k < SLOTS && site[k]; k++)
 		LIST_APPEND(a, &o.sites, arena_text(a, hint_site_name(h, site[k])));
 	if (catalog_accepted(h->catalog, i->fields.ino, &accepted))
 		FIELD_SET(&o, loss_accepted_in_epoch, accepted);

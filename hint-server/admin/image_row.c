@@ -48,7 +48,7 @@ static const char *needed_by(struct hint *h, struct arena *a, uint64_t ino)
 static void add_durability(struct hint *h, struct arena *a, struct image_row *row,
                            const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	struct catalog_group g;
 	struct catalog_log log;
 	const bool local = catalog_group_of(h->catalog, i->fields.ino, &g) && g.lag_ms;
@@ -60,7 +60,7 @@ static void add_durability(struct hint *h, struct arena *a, struct image_row *ro
 	if (row->has.log)
 		row->log = (struct image_log){.home = hint_site_name(h, log.site),
 		                              .waits = takeovers_find(h, &log).state >= LOG_HOME_SILENT};
-	for (unsigned k = 0; k < REPLICAS && site[k]; k++)
+	for (unsigned k = 0; k < SLOTS && site[k]; k++)
 		LIST_APPEND(a, &row->sites, hint_site_name(h, site[k]));
 	row->home = hint_site_name(h, site[0]);
 	row->alone = file_quorum_report(h, a, i).alone;

@@ -7,7 +7,7 @@
 static bool lacks(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale,
                   const struct catalog_server *s)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	unsigned behind = i->refill;
 
 	if (file_order(i->fields.ino) > s->complete_from)

@@ -83,7 +83,7 @@ static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i
 
 static const char *report(struct hint *h, struct arena *a, struct file_loss *o, const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	unsigned empty, whole = 0, n[CONDITIONS] = {0};
 	struct stale_map stale;
 	struct map *map;
@@ -98,7 +98,7 @@ static const char *report(struct hint *h, struct arena *a, struct file_loss *o, 
 	for (unsigned k = 0; k < map->servers; k++)
 		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
 			empty |= slots_in_site(site, map->server[k].site);
-	for (unsigned k = 0; k < REPLICAS && site[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && site[k]; k++) {
 		enum replica_condition left = judge(h, map, site[k], empty >> k & 1);
 		struct recover_replica *r = LIST_NEW(a, &o->replicas, .state = left);
 

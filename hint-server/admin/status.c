@@ -201,7 +201,7 @@ static void warn_of_few_sites(const struct hint *h, struct cluster_status *statu
 	char share[DETAIL_BYTES];
 
 	snprintf(share, sizeof(share), "%u of %u", have, map->sites);
-	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, REPLICAS))
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, SITES_WANTED))
 		PROBLEM_ADD(status, SITES_EMPTY_OLD, .detail = share);
 	else if (have < MIN(map->sites, 2u))
 		PROBLEM_ADD(status, SITES_EMPTY, .detail = share);
@@ -255,9 +255,9 @@ static void add_space(struct hint *h, struct cluster_status *status)
 
 static bool is_alone(const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 
-	for (unsigned k = 0; k < REPLICAS && i->quorums; k++)
+	for (unsigned k = 0; k < SLOTS && i->quorums; k++)
 		if (quorums_depend_on(i->quorums, site, site[k]))
 			return true;
 	return false;

@@ -25,7 +25,7 @@ static void describe_replica(struct hint *h, struct arena *a, struct why_replica
 
 static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, const struct catalog_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), file_project(i->fields.ino));
 	struct stale_map stale;
 	struct map *map;
@@ -33,7 +33,7 @@ static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, c
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	if (catalog_map_get(h->catalog, i->fields.map, &map) == 0) {
-		for (unsigned k = 0; k < REPLICAS && site[k]; k++)
+		for (unsigned k = 0; k < SLOTS && site[k]; k++)
 			describe_replica(h, a, LIST_NEW(a, &o->replicas, 0), map, &stale, k, site[k]);
 		map_free(map);
 	}
@@ -43,7 +43,8 @@ static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, c
 	FIELD_SET(o, goes_on,
 	          catalog_policy(h->catalog).go_on && sites_with_cores(catalog_map(h->catalog)) == 2);
 	FIELD_SET(o, crowded,
-	          map_safety_in(catalog_map(h->catalog), allowed).sites >= REPLICAS && !sites_distinct(site));
+	          map_safety_in(catalog_map(h->catalog), allowed).sites >= SITES_WANTED &&
+	                  !sites_distinct(site));
 }
 
 /* --- who has it, or had it --- */

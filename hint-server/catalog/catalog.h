@@ -390,7 +390,7 @@ struct catalog_inode {
 /* Where a regular file lies, and its list. The map is valid until the next call to the catalog. */
 struct catalog_layout {
 	const struct map *map;
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	slot_sets_t quorums;
 };
 

@@ -36,7 +36,7 @@ const char *health_which_disk(unsigned which)
  * three disks has all data, so until then only a larger disk helps. */
 static void judge_space(struct hint *h, struct cluster_status *status)
 {
-	const bool few = catalog_map(h->catalog)->servers < REPLICAS;
+	const bool few = catalog_map(h->catalog)->servers < SITES_WANTED;
 	struct catalog_server s = {0};
 	char replace[32];
 
@@ -135,17 +135,18 @@ static void judge_placement(struct hint *h, struct cluster_status *status, unsig
 
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
 		FIELD_SET(status, files_crowded,
-		           sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
+		           sites_with_cores(map) >= SITES_WANTED ? h->leader->jobs.moves.left.grow : 0);
 		if (map->servers == 0)
 			PROBLEM_ADD(status, TOO_FEW_CORES, .detail = "there is no core server");
 		return;
 	}
-	snprintf(why, sizeof(why), "a file needs %u core servers, and there are %u", REPLICAS, map->servers);
-	if (map->servers < REPLICAS)
+	snprintf(why, sizeof(why), "a file needs %u core servers, and there are %u", SITES_WANTED,
+	         map->servers);
+	if (map->servers < SITES_WANTED)
 		PROBLEM_ADD(status, TOO_FEW_CORES, .detail = why);
-	if (sites_with_cores(map) >= REPLICAS && files_max < FILES_COUNTED_MAX)
+	if (sites_with_cores(map) >= SITES_WANTED && files_max < FILES_COUNTED_MAX)
 		count_crowded_briefly(h, status, files_max, &crowded);
-	else if (sites_with_cores(map) >= REPLICAS)
+	else if (sites_with_cores(map) >= SITES_WANTED)
 		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
 	FIELD_SET(status, files_crowded, crowded.files);
 	if (crowded.files)
@@ -158,6 +159,6 @@ void health_judge_data(struct hint *h, struct cluster_status *status, unsigned f
 	judge_repairs(h, status);
 	judge_space(h, status);
 	judge_sites(h, status);
-	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
+	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= SITES_WANTED);
 	judge_placement(h, status, files_max);
 }

@@ -64,11 +64,11 @@ static void judge_waiting(struct hint *h, struct cluster_status *status, struct 
 static struct status_home *home_of(struct hint *h, struct cluster_status *status, const struct catalog_log *log,
                                    const struct log_finding *found)
 {
-	uint64_t at[REPLICAS] = {0};
+	uint64_t at[SLOTS] = {0};
 	struct number_list ids = {.at = at};
 	char path[HEALTH_PATH_BYTES];
 
-	for (; ids.n < REPLICAS && found->server[ids.n]; ids.n++)
+	for (; ids.n < SLOTS && found->server[ids.n]; ids.n++)
 		ids.at[ids.n] = found->server[ids.n];
 	FOR_EACH_IN(known, &status->durability.homes)
 		if (memcmp(known->servers.at, ids.at, sizeof(at)) == 0)

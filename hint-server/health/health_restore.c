@@ -26,7 +26,7 @@ bool restored_needs(struct hint *h, server_id_t id)
 		sites |= (uint64_t)1 << (s.site - 1);
 		second |= s.site != own.site && is_missed(h, &s);
 	}
-	return second && __builtin_popcountll(sites) >= REPLICAS;
+	return second && __builtin_popcountll(sites) >= SITES_WANTED;
 }
 
 struct restore_state restored_describe(struct hint *h, struct arena *a)

@@ -19,7 +19,7 @@ unsigned loss_empty_replicas(const struct catalog_inode *i, const struct stale_m
 {
 	unsigned empty = i->refill;
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		empty |= stale_whole(stale, k) ? 1u << k : 0;
 	return empty;
 }
@@ -68,7 +68,7 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
 		lost = (i->unclean || i->recovering) &&
 		       !slot_sets_meet(on_old_disks(h, &file, i->fields.ino, &stale), file.quorums);
 	else
-		lost = slots_count(empty) >= 2 && loss_needs_two(h, i, &stale, ~empty & SLOTS_ALL);
+		lost = slots_count(empty) >= 2 && loss_needs_two(h, i, &stale, ~empty & SLOTS_STORED);
 	stale_fini(&stale);
 	return lost;
 }

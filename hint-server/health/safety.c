@@ -8,7 +8,7 @@ static const char *describe(struct map_safety n, bool go_on)
 	if (n.copies <= 1)
 		return n.copies ? "one copy: if this disk fails, everything is lost"
 		                : "no copy: there is no core server";
-	if (n.sites == REPLICAS)
+	if (n.sites == SITES_WANTED)
 		return "three copies in three sites: if one site fails, nothing is lost and the others go on";
 	if (n.sites == 2 && go_on)
 		return "copies in two sites: if one fails, the other goes on alone; writes made while a site "
@@ -39,7 +39,7 @@ const char *safety_in(struct hint *h, uint64_t sites)
 
 static const char *describe_now(struct hint *h, struct map_safety n)
 {
-	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.copies < REPLICAS)
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.copies < SITES_WANTED)
 		return "no file can be stored until there are three core servers, or the upgrade is finished";
 	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.sites == 1)
 		return "all core servers are in one site: both copies of a flush may be on one machine";

@@ -193,7 +193,7 @@ bool member_core_down(const struct monitor *m, const struct member *s)
 
 unsigned monitor_copies(const struct monitor *m)
 {
-	return m->summary.copies ? (unsigned)MIN(m->summary.copies, (uint64_t)REPLICAS) : REPLICAS;
+	return m->summary.copies ? (unsigned)MIN(m->summary.copies, (uint64_t)SITES_WANTED) : SITES_WANTED;
 }
 
 /* With three sites or more a block has one replica in a site, with two up to two, and with one all three. */
@@ -208,8 +208,8 @@ unsigned monitor_replicas_down(const struct monitor *m)
 		down[s->shown.site] += member_core_down(m, s);
 	}
 	for (unsigned i = 0; i <= SITES_MAX; i++)
-		lost += MIN(down[i], sites >= REPLICAS ? 1 : REPLICAS + 1 - sites);
-	return MIN(lost, (unsigned)REPLICAS);
+		lost += MIN(down[i], sites >= SITES_WANTED ? 1 : SITES_WANTED + 1 - sites);
+	return MIN(lost, (unsigned)SITES_WANTED);
 }
 
 unsigned monitor_replicas_left(const struct monitor *m)

@@ -235,7 +235,7 @@ static void say_too_few_copies(const struct monitor *m, struct view *v)
 		silent &= !member_core_down(m, s) || !member_heard(m, s);
 	}
 	add(v, "%s, and some data %s %s reachable copy: bring back ",
-	    v->waiting ? "Programs wait" : "Programs may wait", v->sites > REPLICAS ? "may have" : "has",
+	    v->waiting ? "Programs wait" : "Programs may wait", v->sites > SITES_WANTED ? "may have" : "has",
 	    v->replicas_left ? "only one" : "no");
 	FOR_EACH_MEMBER(m, s) {
 		if (!member_core_down(m, s) || i++ >= NAMED_MAX)

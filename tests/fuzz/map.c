@@ -5,16 +5,16 @@
 
 static void use(const struct map *m)
 {
-	uint16_t sites[REPLICAS];
-	server_id_t at[REPLICAS];
+	uint16_t sites[SLOTS];
+	server_id_t at[SLOTS];
 
 	for (file_id_t file = 1; file < 4; file++) {
 		if (map_choose_sites(m, file, 1, sites) < 0)
 			continue;
 		CHECK(map_place(m, sites, file, 7, at) == 0);
-		for (unsigned i = 0; i < REPLICAS; i++) {
+		for (unsigned i = 0; i < SLOTS; i++) {
 			CHECK(sites[i] ? map_find_server(m, at[i]) != NULL : at[i] == 0);
-			CHECK(at[i] == 0 || at[i] != at[(i + 1) % REPLICAS]);
+			CHECK(at[i] == 0 || at[i] != at[(i + 1) % SLOTS]);
 		}
 	}
 	map_site_of(m->site, m->sites, "127.1.0.1");

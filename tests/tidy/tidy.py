@@ -18,6 +18,8 @@ FILE_MAX = 1000
 HEADER_MAX = 500
 FOLDER_MAX = 45
 PLANTED_RANGE = 256
+# A list of slots that is written out misses the fourth. Only the inode's fields site1, moved2 and so on are copied that way.
+SLOT_BY_LITERAL = re.compile(r"^(?!.*\b(site|moved)[12]\b).*(?<!\w )\b(server|sites?|moved|rpc)\[2\]")
 BANNED = re.compile(r"\b(strcpy|strcat|sprintf|vsprintf|atoi|atol|gets|rand|srand|time|assert)\s*\(")
 BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
@@ -132,6 +134,8 @@ def check_file(path, raw):
         banned = BANNED.search(line)
         if banned and not (banned.group(1) == "time" and path.endswith("_sys.c")):
             yield number, f"{banned.group(1)}() is not used here"
+        if SLOT_BY_LITERAL.search(line) and not in_test and path != "common/topology/quorums.h":
+            yield number, "a slot is indexed by a literal: loop over SLOTS, or use common/topology/quorums.h"
         if BARE_MALLOC.search(line) and not in_test and path != "common/base/mem.c":
             yield number, "bare malloc: use common/base/mem.h or iobuf.h"
     for name, number, length in functions(code):

@@ -19,7 +19,7 @@ struct learn {
 	struct file *f;
 	uint64_t no;           /* the block that is wanted */
 	unsigned tried;        /* bits: replicas that could not answer */
-	unsigned asking;       /* which replica is asked; REPLICAS: none */
+	unsigned asking;       /* which replica is asked; SLOTS: none */
 	bool cut_short;        /* an answer has ended before `no` */
 	struct rpc *rpc;
 	struct vol_timer timer; /* when to try the next replica */
@@ -189,7 +189,7 @@ static void take_list(struct file *f, server_id_t s, uint64_t first, uint64_t la
 	for (uint64_t no = first;; no++) {
 		const uint8_t *e = r->entries.p + at;
 		struct version version = VERSION_NONE;
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 		uint32_t pages = 0, retained = 0;
 
 		if (r->more && no >= r->next)
@@ -203,7 +203,7 @@ static void take_list(struct file *f, server_id_t s, uint64_t first, uint64_t la
 		if (!evicted_has(f, no) && file_place(f, no, server)) {
 			uint8_t mask = stale_mask(f, no, server);
 
-			for (unsigned i = 0; i < REPLICAS; i++)
+			for (unsigned i = 0; i < SLOTS; i++)
 				if (server[i] == s && !(mask >> i & 1)) {
 					block_learnt(block_get(f, no), version, pages);
 					retained_listed(block_get(f, no), version, retained);
@@ -246,7 +246,7 @@ static void on_learn_timer(struct volume *v UNUSED, struct vol_timer *t)
 {
 	struct learn *l = container_of(t, struct learn, timer);
 
-	if (l->asking < REPLICAS)
+	if (l->asking < SLOTS)
 		l->tried |= 1u << l->asking;
 	learn_next(l);
 }
@@ -300,14 +300,14 @@ static void learn_next(struct learn *l)
 {
 	struct file *f = l->f;
 	struct msg m = {.type = MSG_TYPE_list};
-	unsigned order[REPLICAS], n, i = 0;
-	server_id_t server[REPLICAS];
+	unsigned order[SLOTS], n, i = 0;
+	server_id_t server[SLOTS];
 	uint64_t range;
 
 	rpc_cancel(l->rpc);
 	l->rpc = NULL;
 	timer_set(f->v, &l->timer, f->v->now + 100 * NSEC_MSEC);
-	l->asking = REPLICAS;
+	l->asking = SLOTS;
 	n = replicas_by_nearness(f, l->no, order, server);
 	if (n == 0)
 		return;

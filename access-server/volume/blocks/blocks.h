@@ -31,9 +31,9 @@ struct pinned {
 };
 
 struct file_blocks {
-	uint16_t site[REPLICAS];  /* 0: the slot is empty */
+	uint16_t site[SLOTS];  /* 0: the slot is empty */
 	slot_sets_t usual;        /* its quorums while all is well; 0: the map is not here */
-	uint32_t moved[REPLICAS]; /* number of the move that brought the replica to its site; 0: none */
+	uint32_t moved[SLOTS]; /* number of the move that brought the replica to its site; 0: none */
 	struct map *map;          /* belongs to maps.c; NULL: not fetched yet */
 
 	struct block *table; /* by number */
@@ -115,7 +115,7 @@ void blocks_lease_ends(struct file *f); /* all records are settled, or were drop
 
 void file_set_placement(struct file *f);            /* takes map and sites from the catalog's attributes */
 void file_set_map(struct file *f, struct map *map); /* of the version named there; NULL: not fetched yet */
-bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS]);
+bool file_place(struct file *f, uint64_t no, server_id_t out[SLOTS]);
 /* placement_id() of the file's replica on that server. */
 uint64_t file_placement(const struct file *f, server_id_t s);
 /* Sends a READ, LIST, SEAL, INSTALL or CLOSE to m->dst under the file's lease, as rpc_start_leased() does.
@@ -123,8 +123,8 @@ uint64_t file_placement(const struct file *f, server_id_t s);
 struct rpc *file_rpc(struct file *f, const struct msg *m,
                      bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
 /* The replicas of a block that are not stale, nearest first. Returns how many. */
-unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLICAS],
-                              server_id_t server[REPLICAS]);
+unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[SLOTS],
+                              server_id_t server[SLOTS]);
 
 /* --- block.c: versions --- */
 
@@ -133,7 +133,7 @@ struct block {
 	struct file *f;
 	uint64_t no;
 	struct block *prev, *next;      /* in vol_blocks.dirty or vol_blocks.clean_lru */
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	bool known;                     /* `version` is known */
 	struct version version;         /* the newest one that was written or found */
 	uint32_t pages;                 /* stored at `version`; only an upper bound if */
@@ -144,7 +144,7 @@ struct block {
 	unsigned lifts; /* pages of a clone that are being read from its base, to be written */
 	uint8_t *own; /* bits: pages of a clone that are known not to be inherited, or NULL */
 	struct version freed;           /* the newest version that all replicas have, except stale ones */
-	struct version durable[REPLICAS]; /* what each replica acknowledged */
+	struct version durable[SLOTS]; /* what each replica acknowledged */
 	struct record *records;         /* those that are not settled, oldest first */
 	struct record *unflushed;       /* the oldest of them that is not flushed */
 	struct block_unreported {       /* those that are newer than `pages_at` (usage.c) */
@@ -152,10 +152,10 @@ struct block {
 		uint64_t pages;             /* that their data touches */
 		unsigned zeros;             /* how many of them make holes */
 	} unreported;
-	uint64_t sent[REPLICAS];        /* number of the newest record sent to each replica */
-	nsec_t sent_at[REPLICAS];
-	uint64_t end[REPLICAS];         /* peer_sent() after that */
-	nsec_t wait[REPLICAS];          /* how long until unacknowledged records are sent again */
+	uint64_t sent[SLOTS];        /* number of the newest record sent to each replica */
+	nsec_t sent_at[SLOTS];
+	uint64_t end[SLOTS];         /* peer_sent() after that */
+	nsec_t wait[SLOTS];          /* how long until unacknowledged records are sent again */
 	nsec_t held_until;              /* record.due of one that waits for that; 0: none does */
 	uint8_t probing;                /* bits: only the oldest record was sent again; others follow */
 	uint8_t want_stale;             /* bits: cannot catch up (missing records, or its disk) */
@@ -166,7 +166,7 @@ struct block {
 	uint8_t only_bad;               /* bits: stale because of a bad page only; the others can be read */
 	uint8_t stands_in;              /* bits: counts for its records, although the server is out of sync */
 	uint8_t blank;                  /* bits: cannot do that, since its disk is new */
-	nsec_t gap_at[REPLICAS];
+	nsec_t gap_at[SLOTS];
 	unsigned retain;                /* copies under way: until they are done records are kept */
 	nsec_t copy_after;              /* after a failed copy: other blocks come first until then */
 	bool gathering;                 /* in vol_blocks.coalescing, with records that are not sent yet */
@@ -186,7 +186,7 @@ void learns_cancel(struct file *f);
 
 /* Bits: the slots of the block that count for nothing, empty ones included. */
 uint8_t block_stale(struct file *f, const struct block *b);
-uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS]);
+uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[SLOTS]);
 bool lag_unsynced(const struct file *f, server_id_t s);
 void lag_add_unsynced(struct file *f, server_id_t s);
 void lag_remove_unsynced(struct file *f, server_id_t s);
@@ -242,14 +242,14 @@ struct record {
 	struct slice data;
 	uint64_t *sums;                 /* of its part of each page that it touches (sums.c) */
 	uint64_t charged;               /* how much it takes of the write buffer */
-	uint32_t paid[REPLICAS];        /* how much it takes of the space that each replica promised */
+	uint32_t paid[SLOTS];        /* how much it takes of the space that each replica promised */
 	bool flushed;
 	bool held;
 	bool logged;                    /* the intent log has it, so it does not change any more */
 	bool damaged;                   /* its data has changed in memory: it is sent to nobody any more */
 	bool owed;                      /* it has data or a size that a program was told is written */
 	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
-	struct version floor[REPLICAS]; /* the version that each replica had when it was first sent */
+	struct version floor[SLOTS]; /* the version that each replica had when it was first sent */
 	nsec_t flushed_at;
 	void (*on_flushed)(struct file *f, struct slice data);
 };

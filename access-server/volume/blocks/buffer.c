@@ -114,7 +114,7 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	if ((f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 && !ask.commits) || !f->blocks.kept ||
 	    req->flags & VOL_F_WRITEBACK)
 		return true;
-	for (unsigned i = 0; i < REPLICAS && f->blocks.site[i]; i++) {
+	for (unsigned i = 0; i < SLOTS && f->blocks.site[i]; i++) {
 		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->blocks.kept->b->server[i]));
 		ask.replica_down |= peer_unwell(v, f->blocks.kept->b->server[i]);
 	}

@@ -15,7 +15,7 @@ bool lag_unsynced(const struct file *f, server_id_t s)
 void lag_add_unsynced(struct file *f, server_id_t s)
 {
 	for (struct block *b = f->recovery.partial ? f->blocks.table : NULL; b; b = b->hh.next)
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (b->server[i] == s)
 				lag_stand_down(b, i);
 	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
@@ -36,11 +36,11 @@ void lag_remove_unsynced(struct file *f, server_id_t s)
 		}
 }
 
-uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS])
+uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[SLOTS])
 {
 	uint8_t mask = (uint8_t)(stale_get(&f->blocks.stale, no) | slots_in_site(f->blocks.site, 0));
 
-	for (unsigned i = 0; (f->blocks.unsynced_n || f->blocks.stale.servers_n) && i < REPLICAS; i++)
+	for (unsigned i = 0; (f->blocks.unsynced_n || f->blocks.stale.servers_n) && i < SLOTS; i++)
 		if (lag_unsynced(f, server[i]))
 			mask |= (uint8_t)(1u << i);
 	return mask;
@@ -77,11 +77,11 @@ static bool leaves_replica(const struct file *f)
 /* The bits of one block that are on servers in sync. */
 static unsigned bits_that_count(struct file *f, uint64_t no, unsigned mask)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!file_place(f, no, server))
 		return mask;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (lag_unsynced(f, server[i]))
 			mask &= ~(1u << i);
 	return mask;
@@ -144,7 +144,7 @@ static void unsynced_to_stale(struct file *f)
 
 		if (s && named)
 			stale_add_server(&f->blocks.stale, s->id);
-		for (unsigned i = 0; s && !named && i < REPLICAS; i++)
+		for (unsigned i = 0; s && !named && i < SLOTS; i++)
 			if (f->blocks.site[i] == s->site && !mark_unsynced(f, 0, BLOCK_ATTR, i))
 				f->blocks.unclean = true;
 	}
@@ -171,7 +171,7 @@ bool lag_spread_runs(struct file *f)
 	for (unsigned k = 0; k < f->blocks.stale.servers_n; k++)
 		lag_add_unsynced(f, f->blocks.stale.servers[k]);
 	stale_clear_servers(&f->blocks.stale);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		if (!stale_whole(&f->blocks.stale, i))
 			continue;
 		any = true;
@@ -290,7 +290,7 @@ void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page
 	if (!may_note_bad(f, no))
 		return;
 	b = block_get(f, no);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		stale = block_stale(f, b) >> i & 1;
 		if (b->server[i] != server || (!stale && (block_stale(f, b) | 1u << i) == SLOTS_ALL) ||
 		    mark(f, no, no, i) < 0)

@@ -4,12 +4,12 @@
 /* If a map has no server in one of the file's sites, requests wait for another map. */
 void file_set_map(struct file *f, struct map *map)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (map && map_place(map, f->blocks.site, f->ino, 0, server) < 0) {
 		vol_log(f->v, "volume.placement",
 			"file=%" PRIu64 " sites=%u,%u,%u: map %" PRIu64 " has no core server there", f->ino,
-			f->blocks.site[0], f->blocks.site[1], f->blocks.site[2], map->version);
+			f->inode.catalog.site0, f->inode.catalog.site1, f->inode.catalog.site2, map->version);
 		map = NULL;
 	}
 	f->blocks.map = map;
@@ -27,7 +27,7 @@ void file_set_placement(struct file *f)
 	file_set_map(f, file_regular(f) ? maps_get(f->v, f->inode.catalog.map) : NULL);
 }
 
-bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS])
+bool file_place(struct file *f, uint64_t no, server_id_t out[SLOTS])
 {
 	return f->blocks.map && map_place(f->blocks.map, f->blocks.site, f->ino, no, out) == 0;
 }
@@ -39,7 +39,7 @@ uint64_t file_placement(const struct file *f, server_id_t s)
 
 	if (fill_placement(f, s, &id))
 		return id;
-	for (unsigned i = 0; server && i < REPLICAS; i++)
+	for (unsigned i = 0; server && i < SLOTS; i++)
 		if (f->blocks.site[i] == server->site)
 			return placement_id(f->inode.catalog.map, f->blocks.moved[i]);
 	return placement_id(f->inode.catalog.map, 0);
@@ -57,17 +57,18 @@ struct rpc *file_rpc(struct file *f, const struct msg *m,
 static nsec_t distance(struct file *f, uint64_t no, unsigned i, server_id_t s)
 {
 	struct volume *v = f->v;
+	const unsigned slots = slots_rotation(f->blocks.site);
 	nsec_t rtt = peer_rtt(v, s);
 
 	if (peer_unwell(v, s))
 		return NSEC_NEVER;
 	if (f->blocks.site[i] == v->config.site)
-		return file_list_varies(f) ? (nsec_t)((no % REPLICAS + i) % REPLICAS) : 0;
+		return file_list_varies(f) ? (nsec_t)((no % slots + i) % slots) : 0;
 	return rtt ? rtt : NSEC_SEC;
 }
 
-unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLICAS],
-                              server_id_t server[REPLICAS])
+unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[SLOTS],
+                              server_id_t server[SLOTS])
 {
 	unsigned n = 0;
 	uint8_t mask;
@@ -75,7 +76,7 @@ unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLIC
 	if (!file_place(f, no, server))
 		return 0;
 	mask = stale_mask(f, no, server);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		unsigned at = n;
 
 		if (mask >> i & 1)

@@ -26,7 +26,7 @@ unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_i
 	unsigned n = 0;
 
 	for (unsigned k = 0; k < f->blocks.map->servers && n < max; k++)
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if ((site_index < 0 || (int)i == site_index) &&
 			    f->blocks.map->server[k].site == f->blocks.site[i]) {
 				out[n++] = f->blocks.map->server[k].id;
@@ -124,7 +124,7 @@ static bool is_missing(const void *scan, server_id_t id)
 
 static bool enough(struct scan *s)
 {
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		bool all = true, any = false, lagged = false;
 
 		for (unsigned k = 0; k < s->servers; k++)
@@ -151,7 +151,7 @@ static void quiet(struct scan *s)
 }
 
 /* Bits: the replicas whose version of the block may be outdated. */
-static uint8_t outdated(struct file *f, uint64_t no, const server_id_t server[REPLICAS])
+static uint8_t outdated(struct file *f, uint64_t no, const server_id_t server[SLOTS])
 {
 	const uint8_t mask = stale_mask(f, no, server);
 	const struct block *b = mask ? block_find(f, no) : NULL;
@@ -167,13 +167,13 @@ static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 	for (uint32_t at = 0; at + LIST_ENTRY_BYTES <= r->entries.len; at += LIST_ENTRY_BYTES) {
 		const uint8_t *e = r->entries.p + at;
 		uint64_t no = get_u64le(e);
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 		uint8_t mask;
 
 		if (no < s->first || no > s->last || !file_place(f, no, server))
 			continue;
 		mask = outdated(f, no, server);
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (server[i] == ss->id && !(mask >> i & 1))
 				entry_add(s, (struct scan_entry){
 						     no, e[32] & 1, get_u32le(e + 33),
@@ -188,7 +188,7 @@ static void note_lag(struct scan_server *ss)
 	struct scan *s = ss->s;
 
 	s->masks |= lag_masks(s->f, s->first, s->last);
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if ((ss->sites >> i & 1) && !site_clean(s, i))
 			ss->lagged |= 1u << i;
 }
@@ -278,7 +278,7 @@ static struct scan *start(struct file *f, uint64_t first, uint64_t last, bool as
 		s->server[k].s = s;
 		s->server[k].id = id[k];
 		s->server[k].from = first;
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (server->site == f->blocks.site[i])
 				s->server[k].sites |= 1u << i;
 		server_ask(&s->server[k]);

@@ -14,7 +14,7 @@ void lag_stand_down(struct block *b, unsigned i)
 /* A block has room for one stale bit, and a stand-in that has gone down must not keep it. */
 static bool begin_stand_in(struct block *b, unsigned i)
 {
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (stale_get(&b->f->blocks.stale, b->no) >> k & 1 && peer_get(b->f->v, b->server[k])->down)
 			lag_stand_down(b, k);
 	if (b->stands_in >> i & 1 || b->f->v->now < peer_get(b->f->v, b->server[i])->full_until ||
@@ -38,7 +38,7 @@ bool lag_stand_in(struct file *f, server_id_t server, bool complete)
 	bool any = false;
 
 	HASH_ITER(hh, f->blocks.table, b, next)
-		for (unsigned i = 0; i < REPLICAS && b->unflushed; i++) {
+		for (unsigned i = 0; i < SLOTS && b->unflushed; i++) {
 			if (b->server[i] != server)
 				continue;
 			b->blank = (uint8_t)(complete ? b->blank & ~(1u << i) : b->blank | 1u << i);

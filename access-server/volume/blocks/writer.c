@@ -53,7 +53,7 @@ static void pay(struct record *r, const struct new_record *w)
 	const struct block *b = r->b;
 	const uint8_t stale = block_stale(b->f, b);
 
-	for (unsigned i = 0; w->reserved && i < REPLICAS; i++)
+	for (unsigned i = 0; w->reserved && i < SLOTS; i++)
 		if (!(stale >> i & 1))
 			r->paid[i] += (uint32_t)space_use(b->f->v, b->server[i], block_cost(w->off, w->len));
 }
@@ -95,7 +95,7 @@ static void block_make_dirty(struct block *b)
 	v->blocks.clean_n--;
 	DL_APPEND(v->blocks.dirty, b);
 	v->blocks.dirty_n++;
-	for (unsigned i = 0; i < REPLICAS && b->server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && b->server[i]; i++)
 		b->wait[i] = peer_resend_after(v, b->server[i]);
 }
 
@@ -306,7 +306,7 @@ static void arm(struct block *b)
 	struct record *head = b->records;
 	nsec_t due = head && b->held_until ? b->held_until : NSEC_NEVER;
 
-	for (unsigned i = 0; head && i < REPLICAS; i++) {
+	for (unsigned i = 0; head && i < SLOTS; i++) {
 		struct peer *p;
 
 		if ((stale >> i & 1) || acked(b, i, b->records->prev))
@@ -328,7 +328,7 @@ void block_send(struct block *b)
 {
 	uint8_t stale = block_stale(b->f, b);
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (!(stale >> i & 1))
 			block_send_to(b, i);
 	arm(b);
@@ -375,7 +375,7 @@ void block_timer(struct block *b)
 		b->held_until = 0;
 		block_send(b);
 	}
-	for (unsigned i = 0; b->records && i < REPLICAS; i++)
+	for (unsigned i = 0; b->records && i < SLOTS; i++)
 		if (!(stale >> i & 1) && !acked(b, i, b->records->prev) && v->now >= b->sent_at[i] + b->wait[i])
 			probe(b, i);
 	block_settle(b);
@@ -386,7 +386,7 @@ void writer_peer_up(struct volume *v, server_id_t peer)
 	struct block *b, *next;
 
 	DL_FOREACH_SAFE(v->blocks.dirty, b, next)
-		for (unsigned i = 0; i < REPLICAS; i++) {
+		for (unsigned i = 0; i < SLOTS; i++) {
 			if (b->server[i] != peer || (block_stale(b->f, b) >> i & 1))
 				continue;
 			b->wait[i] = peer_resend_after(v, peer);
@@ -430,7 +430,7 @@ void writer_ungate(struct file *f)
 
 static bool all_have(struct block *b, const struct record *r, uint8_t stale)
 {
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (!(stale >> i & 1) && !acked(b, i, r))
 			return false;
 	return true;
@@ -440,7 +440,7 @@ static unsigned slots_with(const struct record *r, uint8_t stale)
 {
 	unsigned slots = 0;
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		slots |= (unsigned)acked(r->b, i, r) << i;
 	return slots & ~(unsigned)stale;
 }
@@ -513,7 +513,7 @@ static uint8_t mark_laggards(struct block *b, uint8_t stale)
 {
 	struct file *f = b->f;
 
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		if ((stale >> i & 1) || acked(b, i, b->records) || !give_up_on(b, i))
 			continue;
 		if (!can_spare(b, i, stale) || !lag_mark_stale(f, b->no, i)) {
@@ -544,7 +544,7 @@ static void record_free(struct record *r)
 	DL_DELETE2(f->blocks.kept, r, kprev, knext);
 	f->blocks.records--;
 	f->v->blocks.buffered -= r->charged;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		space_settled(f->v, r->b->server[i], r->paid[i]);
 	iobuf_put(r->data.buf);
 	mem_free(r->sums);

@@ -220,9 +220,9 @@ struct sealed writer_recv(struct volume *v, const struct msg *m)
 
 	space_given(v, m->src, r->space);
 	b = f && f->lease.mode == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
-	while (b && i < REPLICAS && b->server[i] != m->src)
+	while (b && i < SLOTS && b->server[i] != m->src)
 		i++;
-	if (!b || i == REPLICAS || !of_this_epoch(b, r))
+	if (!b || i == SLOTS || !of_this_epoch(b, r))
 		return (struct sealed){0};
 	if (r->seal > f->lease.epoch)
 		return (struct sealed){f, r->seal};

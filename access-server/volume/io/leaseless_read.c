@@ -20,9 +20,9 @@ struct leaseless_piece {
 	uint64_t no;
 	uint64_t from, to;                   /* whole pages that are still missing, as offsets in the file */
 	struct block_version block;
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned asked;                      /* bits: replicas that were asked, or must not be */
-	struct rpc *rpc[REPLICAS];
+	struct rpc *rpc[SLOTS];
 	struct vol_timer timer;
 	bool waits;
 	struct remote_ask *comparing;
@@ -158,7 +158,7 @@ static void ask_next(struct leaseless_piece *p);
 static void replicas_quiet(struct leaseless_piece *p)
 {
 	timer_stop(p->op->f->v, &p->timer);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		rpc_cancel(p->rpc[i]);
 		p->rpc[i] = NULL;
 	}
@@ -221,12 +221,12 @@ static void ask_next(struct leaseless_piece *p)
 {
 	struct file *f = p->op->f;
 	struct msg m = {.type = MSG_TYPE_read};
-	unsigned best = REPLICAS;
+	unsigned best = SLOTS;
 
-	for (unsigned i = 0; i < REPLICAS; i++)
-		if (!(p->asked >> i & 1) && (best == REPLICAS || distance(p, i) < distance(p, best)))
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (!(p->asked >> i & 1) && (best == SLOTS || distance(p, i) < distance(p, best)))
 			best = i;
-	if (best == REPLICAS) {
+	if (best == SLOTS) {
 		replicas_quiet(p);
 		compare(p);
 		return;
@@ -265,7 +265,7 @@ static void piece_start(struct leaseless_piece *p, const struct versions *versio
 	}
 	p->asked = p->block.stale | slots_in_site(f->blocks.site, 0);
 	if (!file_place(f, p->no, p->server))
-		p->asked = (1u << REPLICAS) - 1; /* the map is still being fetched */
+		p->asked = SLOTS_ALL; /* the map is still being fetched */
 	p->timer.fire = on_silence;
 	ask_next(p);
 }

@@ -26,8 +26,8 @@ struct passive_stat {
 	struct msg_r_lease inode; /* the leader's first answer, whose spans are not used */
 	slot_sets_t quorums;      /* 0: the map is missing, and no replica was asked yet */
 	unsigned slots, ranked;   /* the file's, and those that have told their rank */
-	struct rpc *rpc[REPLICAS];
-	server_id_t blank[REPLICAS]; /* these have answered that their disk is new */
+	struct rpc *rpc[SLOTS];
+	server_id_t blank[SLOTS]; /* these have answered that their disk is new */
 	struct rank winner;
 	bool readable; /* `record` is the winner's */
 	struct attr_record record;
@@ -46,7 +46,7 @@ bool passive_stat_allowed(const struct file *f, struct vol_req *req)
 
 static void stop_asking(struct passive_stat *p)
 {
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		rpc_cancel(p->rpc[i]);
 		p->rpc[i] = NULL;
 	}
@@ -139,7 +139,7 @@ static void on_timer(struct volume *v UNUSED, struct vol_timer *t)
 
 static bool all_answered(const struct passive_stat *p)
 {
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if ((p->slots & ~p->ranked) >> i & 1 && !p->blank[i])
 			return false;
 	return true;
@@ -212,17 +212,17 @@ static void ask_replicas(struct passive_stat *p)
 {
 	struct volume *v = p->f->v;
 	const struct msg_r_lease *i = &p->inode;
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
-	const uint32_t moved[REPLICAS] = {i->moved0, i->moved1, i->moved2};
+	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
+	const uint32_t moved[SLOTS] = {i->moved0, i->moved1, i->moved2};
 	const struct map *map = maps_get(v, i->map);
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	timer_set(v, &p->timer, v->now + (map ? ASK_AGAIN : ASK_AGAIN / 10));
 	if (p->quorums || !map || map_place(map, site, i->ino, BLOCK_ATTR, server) < 0)
 		return;
 	p->quorums = i->quorums ? i->quorums : quorums_usual((struct map_layout){map, site});
 	p->slots = slots_used(site);
-	for (unsigned k = 0; k < REPLICAS && server[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && server[k]; k++) {
 		struct msg m = {.type = MSG_TYPE_read, .dst = server[k]};
 
 		m.read = (struct msg_read){
@@ -265,7 +265,7 @@ static struct passive_stat *find(const struct file *f, const struct vol_req *req
 }
 
 enum wait_reason passive_stat_waits(const struct file *f, const struct vol_req *req,
-                                    server_id_t blank[REPLICAS])
+                                    server_id_t blank[SLOTS])
 {
 	const struct passive_stat *p = find(f, req);
 

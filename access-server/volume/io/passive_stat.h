@@ -9,6 +9,6 @@ bool passive_stat_allowed(const struct file *f, struct vol_req *req);
 void passive_stat_start(struct file *f, struct vol_req *req, const struct msg_r_lease *inode);
 /* Returns WAIT_UNKNOWN if the request is not here. Otherwise `blank` gets the servers with new disks, or 0. */
 enum wait_reason passive_stat_waits(const struct file *f, const struct vol_req *req,
-                                    server_id_t blank[REPLICAS]);
+                                    server_id_t blank[SLOTS]);
 bool passive_stat_interrupt(struct file *f, struct vol_req *req); /* false: the request is not here */
 void passive_stat_file_free(struct file *f);

@@ -27,14 +27,14 @@ struct read_piece {
 	uint32_t off, len;   /* the bytes that are wanted, as an offset in the block */
 	uint32_t from, to;   /* the whole pages around them */
 	uint32_t out_off;
-	server_id_t server[REPLICAS];
-	unsigned order[REPLICAS], replicas;
+	server_id_t server[SLOTS];
+	unsigned order[SLOTS], replicas;
 	unsigned tried;      /* bits: replicas that were asked */
 	unsigned bad;        /* bits: replicas that said a page is bad */
 	unsigned doubted;    /* bits: replicas that are to check the pages themselves */
 	uint32_t end;        /* end of all pages; `to` is less if they are read one by one */
 	bool single;
-	struct rpc *rpc[REPLICAS];
+	struct rpc *rpc[SLOTS];
 	unsigned last;       /* the replica that was asked last, */
 	nsec_t asked_at;     /* ... when, */
 	nsec_t patience;     /* ... and hedge_after() at that time */
@@ -70,7 +70,7 @@ static void piece_next(struct read_piece *p);
 static void piece_quiet(struct read_piece *p)
 {
 	timer_stop(p->op->f->v, &p->timer);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		rpc_cancel(p->rpc[i]);
 		p->rpc[i] = NULL;
 	}
@@ -518,7 +518,7 @@ static void find_replicas(struct read_piece *p)
 	struct block *b = block_find(f, p->no);
 
 	p->replicas = replicas_by_nearness(f, p->no, p->order, p->server);
-	for (unsigned i = 0; b && p->single && i < REPLICAS; i++)
+	for (unsigned i = 0; b && p->single && i < SLOTS; i++)
 		if ((b->only_bad >> i & 1) && (stale_get(&f->blocks.stale, p->no) >> i & 1) &&
 		    !lag_unsynced(f, b->server[i]))
 			p->order[p->replicas++] = i;
@@ -634,7 +634,7 @@ static void piece_next(struct read_piece *p)
 		timer_set(f->v, &p->timer, hedge_at(p));
 		return;
 	}
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		asking |= p->rpc[i] != NULL;
 	timer_set(f->v, &p->timer, f->v->now + (asking ? 5 * RETRY : RETRY));
 }
@@ -659,7 +659,7 @@ static void on_piece_timer(struct volume *v, struct vol_timer *t)
 		}
 		find_replicas(p);
 		p->tried = p->bad = 0;
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (p->rpc[i])
 				p->tried |= 1u << i;
 	} else if (hedge_at(p) > v->now) {
@@ -783,8 +783,8 @@ void read_chunk_cancel(struct chunk *c)
 /* 0: there is none. */
 static server_id_t nearest_replica(struct file *f, uint64_t off)
 {
-	server_id_t server[REPLICAS];
-	unsigned order[REPLICAS];
+	server_id_t server[SLOTS];
+	unsigned order[SLOTS];
 
 	return replicas_by_nearness(f, off / file_block_bytes(f), order, server) ? server[order[0]] : 0;
 }

@@ -34,11 +34,12 @@ void holder_versions(struct file *f, struct holder_ask *a)
 	a->data = (struct slice){iobuf_new_reserve(n * PEER_VERSION_BYTES), 0, n * PEER_VERSION_BYTES};
 	for (uint32_t i = 0; i < n; i++) {
 		uint8_t *e = a->data.buf->data + i * PEER_VERSION_BYTES;
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 		struct version version;
 
 		e[0] = newest_flushed(f, first + i, &version);
 		e[1] = file_place(f, first + i, server) ? stale_mask(f, first + i, server) : 0;
+		e[1] &= (uint8_t)(SLOTS_STORED | file_slots(f)); /* earlier levels know no fourth slot */
 		put_u64le(e + 2, version.epoch);
 		put_u64le(e + 10, version.n);
 	}

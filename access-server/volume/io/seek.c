@@ -180,8 +180,8 @@ static void ask(struct scan_op *op, uint64_t no)
 {
 	struct file *f = op->f;
 	struct msg m = {.type = MSG_TYPE_read};
-	unsigned order[REPLICAS], n, k = 0;
-	server_id_t server[REPLICAS];
+	unsigned order[SLOTS], n, k = 0;
+	server_id_t server[SLOTS];
 
 	n = replicas_by_nearness(f, no, order, server);
 	while (k < n && (op->tried >> order[k] & 1))

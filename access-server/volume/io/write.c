@@ -120,14 +120,14 @@ static bool quota_admits(struct file *f, struct vol_req *req, uint64_t off, bool
 /* Asks for space while the lease is being asked for. */
 void write_ahead(struct file *f)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!file_regular(f))
 		return; /* for other types f->blocks.site may be meaningless */
 	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
 		if (req->op != VOL_WRITE || !file_place(f, req->off / file_block_bytes(f), server))
 			continue;
-		for (unsigned i = 0; i < REPLICAS && server[i]; i++)
+		for (unsigned i = 0; i < SLOTS && server[i]; i++)
 			space_want(f->v, peer_get(f->v, server[i]), 0);
 		return;
 	}

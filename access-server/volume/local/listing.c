@@ -143,7 +143,7 @@ void local_recovered(struct file *f)
 
 enum local_obstacle home_obstacle(struct file *f, unsigned home)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!home || !file_place(f, BLOCK_LOG, server))
 		return LOCAL_NO_REPLICA;
@@ -151,7 +151,7 @@ enum local_obstacle home_obstacle(struct file *f, unsigned home)
 		return LOCAL_NOT_NEEDED;
 	if (f->blocks.unclean || stale_mask(f, BLOCK_LOG, server) & home)
 		return LOCAL_HOME_STALE;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (home >> i & 1 && peer_get(f->v, server[i])->down)
 			return LOCAL_HOME_STALE;
 	return LOCAL_NONE;

@@ -42,7 +42,7 @@ static bool home_has(struct file *f, uint64_t n)
 
 	if (!b || block_stale(f, b) & home)
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (home >> i & 1 && version_cmp(b->durable[i], (struct version){f->lease.epoch, n}) < 0)
 			return false;
 	return true;

@@ -50,11 +50,11 @@ static bool answer(struct volume *v, const struct vol_req *req, const struct fil
 {
 	struct deleg *c = deleg_of(v);
 	const bool is_dir = S_ISDIR(req->mode), is_file = S_ISREG(req->mode);
-	uint16_t site[REPLICAS] = {0};
+	uint16_t site[SLOTS] = {0};
 	uint64_t now = v->env->wall(v->env);
 
 	if (is_file && (map_choose_sites(v->rpc.newest, c->ids.first, v->config.site, site) < 0 ||
-	                (!site[2] && v->env->levels.cluster < LEVEL_QUORUMS)))
+	                (!site[SITES_WANTED - 1] && v->env->levels.cluster < LEVEL_QUORUMS)))
 		return false;
 	*r = (struct msg_r_inode){
 	    .meta = 1,

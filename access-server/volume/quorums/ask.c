@@ -66,7 +66,7 @@ static void refused(struct file *f)
 static void answered(struct file *f, bool ok, uint32_t policy)
 {
 	f->quorums.change = CHANGE_NONE;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (f->quorums.without[i])
 			note_absent(f->v, f->quorums.without[i], ok ? f->v->now : 0);
 	if (ok)
@@ -151,7 +151,7 @@ static void push(struct volume *v, struct vol_timer *t)
 	mem_free(bytes);
 }
 
-void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_id_t server[REPLICAS])
+void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_id_t server[SLOTS])
 {
 	struct file_quorums *q = &f->quorums;
 	struct volume *v = f->v;
@@ -161,7 +161,7 @@ void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_
 	q->change = CHANGE_QUEUED;
 	q->asked = list;
 	q->alone = (uint8_t)alone;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		q->without[i] = server && !(alone >> i & 1) ? server[i] : 0;
 	if (alone)
 		DL_PREPEND2(v->quorums.queue, f, quorums.prev, quorums.next);

@@ -27,7 +27,7 @@ static unsigned slots_promised(struct file *f, const struct block *b, uint64_t b
 {
 	unsigned slots = 0;
 
-	for (unsigned i = 0; i < REPLICAS && b->server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && b->server[i]; i++)
 		slots |= (unsigned)(peer_get(f->v, b->server[i])->granted >= bytes) << i;
 	return slots & ~(unsigned)block_stale(f, b);
 }
@@ -59,7 +59,7 @@ static unsigned slots_absent(struct file *f, const struct block *b)
 {
 	unsigned slots = 0;
 
-	for (unsigned i = 0; i < REPLICAS && b->server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && b->server[i]; i++)
 		slots |= (unsigned)quorums_absent(f->v, b->server[i]) << i;
 	return slots;
 }

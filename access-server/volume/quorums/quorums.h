@@ -33,7 +33,7 @@ struct file_quorums {
 	enum quorums_change change;
 	slot_sets_t asked; /* the list that is wanted, */
 	uint8_t alone;     /* ... and the set in it that is to be granted, */
-	server_id_t without[REPLICAS]; /* ... without these servers, as far as known */
+	server_id_t without[SLOTS]; /* ... without these servers, as far as known */
 	unsigned sent_at;  /* its place in vol_quorums.sent */
 	nsec_t refused_since, not_before;
 	struct file *prev, *next; /* in vol_quorums.queue */
@@ -77,7 +77,7 @@ void quorums_fini(struct volume *v);
 
 /* --- among the files of this room --- */
 
-void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_id_t server[REPLICAS]);
+void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_id_t server[SLOTS]);
 void quorums_leave(struct file *f); /* forgets the change under way */
 bool quorums_narrow(struct file *f); /* true: it has to be called again */
 void quorums_keep_all(struct file *f); /* ends a removal that is not sent yet */

@@ -34,7 +34,7 @@ struct copy {
 	struct file *f;
 	uint64_t no;
 	unsigned from, to;             /* replica numbers */
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	server_id_t into;              /* the target, if it is not the present server of replica `to`; else 0 */
 	uint64_t closed;               /* what `closed` becomes on the target; 0: the same as at the source */
 	enum priority priority;

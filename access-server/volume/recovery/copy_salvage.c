@@ -149,9 +149,9 @@ static void spare_next(struct copy *c)
 {
 	unsigned i = 0;
 
-	while (i < REPLICAS && (!(c->spare >> i & 1) || peer_get(c->f->v, c->server[i])->down))
+	while (i < SLOTS && (!(c->spare >> i & 1) || peer_get(c->f->v, c->server[i])->down))
 		i++;
-	if (i == REPLICAS || !any(c, PAGE_BAD)) {
+	if (i == SLOTS || !any(c, PAGE_BAD)) {
 		c->unasked = c->unasked || c->spare != 0;
 		bad_pages_end(c);
 		return;

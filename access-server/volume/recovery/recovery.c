@@ -51,12 +51,12 @@ void rec_progress(struct recovery *r)
 
 static bool attr_is_decided(struct recovery *r)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned mask = 0;
 
 	if (!file_place(r->f, BLOCK_ATTR, server))
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		struct rec_server *s = rec_server(r, server[i]);
 
 		if (s && rec_counts(s))
@@ -67,11 +67,11 @@ static bool attr_is_decided(struct recovery *r)
 
 static bool attr_all_told(struct recovery *r)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!file_place(r->f, BLOCK_ATTR, server))
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		struct rec_server *s = rec_server(r, server[i]);
 
 		if (s && !rec_counts(s) && s->state != REC_BLANK)
@@ -129,7 +129,7 @@ static bool one_is_left(const struct recovery *r)
 {
 	if (!sites_distinct(r->f->blocks.site))
 		return !(slots_left(file_layout(r->f), is_not_whole, r) & slot_set(0));
-	for (unsigned i = 0; i < REPLICAS && r->f->blocks.site[i]; i++) {
+	for (unsigned i = 0; i < SLOTS && r->f->blocks.site[i]; i++) {
 		bool whole = true;
 
 		for (unsigned k = 0; k < r->servers; k++)
@@ -252,7 +252,7 @@ struct recovery *recovery_adopt(struct file *f)
 		if (r->server[k].state != REC_CLOSED)
 			lag_add_unsynced(f, r->server[k].id);
 	HASH_ITER(hh, r->blocks, rb, next)
-		for (unsigned i = 0; !rb->waits && i < REPLICAS && rb->server[i]; i++)
+		for (unsigned i = 0; !rb->waits && i < SLOTS && rb->server[i]; i++)
 			if (!(rb->good >> i & 1) && !lag_unsynced(f, rb->server[i]) &&
 			    !lag_mark_stale(f, rb->no, i))
 				lag_add_unsynced(f, rb->server[i]);
@@ -407,10 +407,10 @@ static void attr_ask(struct recovery *r)
 		rec_attr_wait(r);
 		return;
 	}
-	while (i < REPLICAS && (!((r->attr_lost ? rb->known | rb->unreadable : rb->good) >> i & 1) ||
+	while (i < SLOTS && (!((r->attr_lost ? rb->known | rb->unreadable : rb->good) >> i & 1) ||
 	                        (r->attr_tried >> i & 1)))
 		i++;
-	if (i == REPLICAS) {
+	if (i == SLOTS) {
 		attr_end(r, true, VERSION_NONE);
 		return;
 	}
@@ -435,7 +435,7 @@ static bool closed_enough(struct recovery *r)
 	HASH_ITER(hh, r->blocks, rb, next) {
 		unsigned mask = 0;
 
-		for (unsigned i = 0; i < REPLICAS; i++) {
+		for (unsigned i = 0; i < SLOTS; i++) {
 			struct rec_server *s = rec_server(r, rb->server[i]);
 
 			if ((rb->good >> i & 1) && s && s->state == REC_CLOSED)
@@ -497,14 +497,14 @@ static uint32_t waiting_blocks(struct recovery *r, server_id_t id, uint8_t **byt
 	if (!rec_partial(r))
 		return 0;
 	for (uint64_t no = 0; no < DIV_UP(r->attr.size, file_block_bytes(f)); no++) {
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 		struct rec_block *rb;
 		unsigned known = 0, mine = 0;
 
 		HASH_FIND(hh, r->blocks, &no, sizeof(no), rb);
 		if (rb || !file_place(f, no, server))
 			continue;
-		for (unsigned i = 0; i < REPLICAS; i++) {
+		for (unsigned i = 0; i < SLOTS; i++) {
 			struct rec_server *s = rec_server(r, server[i]);
 
 			known |= s && rec_counts(s) ? 1u << i : 0;
@@ -527,7 +527,7 @@ static void close_send(struct recovery *r, struct rec_server *s)
 	uint32_t n = 0;
 
 	HASH_ITER(hh, r->blocks, rb, next)
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (rb->server[i] == s->id && (rb->waits || !(rb->good >> i & 1)))
 				put_u64le(bytes + 8 * n++, rb->no);
 	n += waiting_blocks(r, s->id, &bytes, n);
@@ -622,7 +622,7 @@ void recovery_start(struct file *f)
 
 		s->r = r;
 		s->id = id[k];
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (map_find_server(f->blocks.map, s->id)->site == f->blocks.site[i])
 				s->sites |= 1u << i;
 		seal_send(s);
@@ -706,12 +706,12 @@ static bool is_refused(const struct file *f, uint64_t no)
 /* True if too few of the block's servers took part in recovery, so that it waits for another one. */
 bool recovery_block_waits(struct file *f, uint64_t no)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned mask = 0;
 
 	if (!f->recovery.partial || !file_place(f, no, server))
 		return false;
-	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && server[i]; i++)
 		if (!lag_unsynced(f, server[i]))
 			mask |= 1u << i;
 	return !rec_decides(f, mask) || is_refused(f, no) || f->recovery.log_waits;

@@ -37,11 +37,11 @@ static unsigned takers(const struct recovery *r, const struct rec_block *rb)
 
 static void judge(struct recovery *r, struct rec_block *rb)
 {
-	struct rec_entry entry[REPLICAS] = {0};
+	struct rec_entry entry[SLOTS] = {0};
 	bool first = true;
 
 	rb->known = rb->good = rb->left = 0;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		struct rec_server *s = rec_server(r, rb->server[i]);
 
 		if (!s || !rec_open(s) || (rb->unreadable >> i & 1))
@@ -61,7 +61,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 	            (rb->no == BLOCK_LOG && !rec_log_decides(r, rb->known | rb->unreadable));
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
 	 * sent. */
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if ((rb->known >> i & 1) && version_eq(entry[i].rank.version, rb->winner.version))
 			rb->good |= 1u << i;
 }
@@ -108,7 +108,7 @@ static bool refused(struct recovery *r, struct rec_block *rb)
 /* A CLOSE has room for a limited number of exceptions. Half of them are kept for blocks that wait. */
 static void count_exceptions(struct recovery *r, struct rec_block *rb)
 {
-	for (unsigned i = 0; i < REPLICAS && !rb->waits; i++) {
+	for (unsigned i = 0; i < SLOTS && !rb->waits; i++) {
 		struct rec_server *s = rec_server(r, rb->server[i]);
 
 		if (!(rb->known >> i & 1) || (rb->good >> i & 1))
@@ -132,7 +132,7 @@ static unsigned target(struct recovery *r, const struct rec_block *rb)
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
-	for (unsigned to = 0; to < REPLICAS; to++)
+	for (unsigned to = 0; to < SLOTS; to++)
 		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
 			return to;
 	CHECK(lacking);

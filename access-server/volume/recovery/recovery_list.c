@@ -224,7 +224,7 @@ uint64_t rec_left_pages(const struct recovery *r)
 {
 	uint64_t pages = 0;
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (left_pages(r, i, &pages))
 			return pages;
 	return 0;
@@ -235,7 +235,7 @@ bool rec_lists_lack(struct recovery *r)
 	uint64_t pages;
 	bool whole = true, any = false;
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		whole = whole && !left_pages(r, i, &pages);
 	whole = whole || rec_partial(r);
 	for (unsigned k = 0; k < r->servers; k++)
@@ -261,7 +261,7 @@ bool rec_note_left_out(struct recovery *r, const struct rec_block *rb)
 {
 	bool any = false;
 
-	for (unsigned i = 0; i < REPLICAS && rb->no < BLOCK_LOG; i++) {
+	for (unsigned i = 0; i < SLOTS && rb->no < BLOCK_LOG; i++) {
 		struct rec_server *s = rec_server(r, rb->server[i]);
 
 		if (!s || !rec_open(s) || s->left <= rb->no || rec_find(s, rb->no))

@@ -29,11 +29,11 @@ bool rec_log_confirmed(const struct recovery *r, unsigned slots)
 /* The slots of the log whose servers are in that state. */
 static unsigned slots_in(struct recovery *r, enum rec_state state)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned slots = 0;
 
 	CHECK(file_place(r->f, BLOCK_LOG, server));
-	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && server[i]; i++)
 		slots |= (unsigned)(rec_server(r, server[i])->state == state) << i;
 	return slots;
 }
@@ -45,13 +45,13 @@ bool rec_log_decides(struct recovery *r, unsigned slots)
 
 bool rec_log_expects_home(struct recovery *r)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	bool any = false;
 
 	if (!home(r) || met(r, slots_in(r, REC_READY)))
 		return false;
 	CHECK(file_place(r->f, BLOCK_LOG, server));
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if ((home(r) & ~slots_in(r, REC_BLANK)) >> i & 1)
 			any = any || !peer_get(r->f->v, server[i])->down;
 	return any;
@@ -110,12 +110,12 @@ static void read_nearest(struct recovery *r)
 	struct volume *v = r->f->v;
 
 	drop_pages(l);
-	l->slot = REPLICAS;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	l->slot = SLOTS;
+	for (unsigned i = 0; i < SLOTS; i++)
 		if ((rb->good & ~l->tried) >> i & 1 &&
-		    (l->slot == REPLICAS || peer_rtt(v, rb->server[i]) < peer_rtt(v, rb->server[l->slot])))
+		    (l->slot == SLOTS || peer_rtt(v, rb->server[i]) < peer_rtt(v, rb->server[l->slot])))
 			l->slot = i;
-	if (l->slot == REPLICAS)
+	if (l->slot == SLOTS)
 		unreadable(r);
 	else
 		read_more(r);

@@ -46,7 +46,7 @@ struct rec_server {
 struct rec_block {
 	UT_hash_handle hh;
 	uint64_t no;
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	struct rank winner;
 	uint32_t pages;         /* how many pages the winner has */
 	unsigned source;        /* a replica that has the winner */

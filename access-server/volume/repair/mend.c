@@ -81,8 +81,8 @@ static void read_next(struct mend *m)
 	const struct bad_page *p = &m->page[m->n - 1];
 	struct file *f = m->f;
 	struct msg read = {.type = MSG_TYPE_read};
-	server_id_t server[REPLICAS];
-	unsigned order[REPLICAS];
+	server_id_t server[SLOTS];
+	unsigned order[SLOTS];
 	const unsigned n = replicas_by_nearness(f, p->block, order, server);
 
 	rpc_cancel(m->rpc);

@@ -60,7 +60,7 @@ static bool ask(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 
 static bool has_replica(const struct file *f, uint16_t site)
 {
-	return f->blocks.site[0] == site || f->blocks.site[1] == site || f->blocks.site[2] == site;
+	return slots_in_site(f->blocks.site, site) & SLOTS_STORED;
 }
 
 /* --- files that have to leave a core server: the leader says which --- */
@@ -175,8 +175,7 @@ static bool all_up(struct file *f)
 
 	for (unsigned k = 0; k < f->blocks.map->servers; k++) {
 		const struct map_server *s = &f->blocks.map->server[k];
-		bool ours = s->site == here || s->site == f->blocks.site[0] || s->site == f->blocks.site[1] ||
-		            s->site == f->blocks.site[2];
+		bool ours = s->site == here || has_replica(f, s->site);
 
 		if (ours && peer_get(f->v, s->id)->down)
 			return false;
@@ -205,15 +204,14 @@ static bool space_here(struct file *f)
 /* The same conditions as in op_move() of the catalog. */
 static bool can_follow(struct file *f)
 {
-	uint16_t here = f->v->config.site, sites[REPLICAS] = {here, f->blocks.site[1], f->blocks.site[2]};
-	server_id_t server[REPLICAS];
+	uint16_t here = f->v->config.site, sites[SLOTS] = {here};
+	server_id_t server[SLOTS];
 
 	if (!sites_distinct(f->blocks.site) || !map_allows_site(f->blocks.map, f->ino, here) ||
 	    !map_allows_site(f->v->rpc.newest, f->ino, here))
 		return false;
-	for (unsigned i = 1; i < REPLICAS; i++)
-		if (f->blocks.site[i] == here)
-			sites[i] = f->blocks.site[0];
+	for (unsigned i = 1; i < SLOTS; i++)
+		sites[i] = f->blocks.site[f->blocks.site[i] == here ? 0 : i];
 	return map_place(f->blocks.map, sites, f->ino, 0, server) == 0;
 }
 

@@ -67,7 +67,7 @@ static struct target *target(struct fill *fill)
  * fails. */
 bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 {
-	uint32_t last = MAX(f->blocks.moved[0], MAX(f->blocks.moved[1], f->blocks.moved[2]));
+	uint32_t last = slots_last_move(f->blocks.moved);
 	const struct fill *fill = f->repair.fill;
 
 	for (unsigned i = 0; fill && i < fill->targets; i++) {
@@ -178,27 +178,18 @@ static void close_target(struct fill *fill)
 
 /* --- which replica of a block is to go: where a site stands for several, another one for each block --- */
 
-static unsigned find_server(const server_id_t server[REPLICAS], server_id_t id)
-{
-	unsigned i = 0;
-
-	while (i < REPLICAS && server[i] != id)
-		i++;
-	return i;
-}
-
 /* True if the block is missing on server `to` and belongs there after the move. Sets *leaves to the replica
  * that `to` takes over, or to an empty slot. */
 static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned *leaves)
 {
-	server_id_t then[REPLICAS], now[REPLICAS];
+	server_id_t then[SLOTS], now[SLOTS];
 
 	if (map_place(fill->plan.map, fill->plan.site, fill->f->ino, no, then) < 0 ||
 	    !file_place(fill->f, no, now) ||
-	    find_server(then, to) == REPLICAS || find_server(now, to) < REPLICAS)
+	    slot_of_server(then, to) == SLOTS || slot_of_server(now, to) < SLOTS)
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++)
-		if (!now[i] || find_server(then, now[i]) == REPLICAS)
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (now[i] ? slot_of_server(then, now[i]) == SLOTS : i < SITES_WANTED || then[i])
 			*leaves = i;
 	return true;
 }
@@ -240,8 +231,8 @@ static void on_copied(struct copy *c, enum copy_result result)
 static bool copy_one(struct fill *fill, uint64_t no)
 {
 	struct file *f = fill->f;
-	unsigned order[REPLICAS], n, i = 0, leaves = 0;
-	server_id_t server[REPLICAS];
+	unsigned order[SLOTS], n, i = 0, leaves = 0;
+	server_id_t server[SLOTS];
 	struct copy *c;
 
 	n = replicas_by_nearness(f, no, order, server);
@@ -253,7 +244,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 		return false;
 	if (i == n) { /* the one that leaves is the only source */
 		i = 0;
-		leaves = (leaves + 1) % REPLICAS;
+		leaves = (leaves + 1) % SITES_WANTED;
 	}
 	c = mem_new(sizeof(*c));
 	c->f = f;
@@ -333,23 +324,23 @@ static void copy_more(struct fill *fill)
  * epoch. Closed in this epoch, it would outrank the others. */
 static bool lags_there(struct fill *fill, uint64_t no, struct version here)
 {
-	server_id_t now[REPLICAS];
+	server_id_t now[SLOTS];
 	unsigned i;
 
 	if (here.epoch >= fill->f->lease.epoch || !file_place(fill->f, no, now))
 		return false;
-	i = find_server(now, target(fill)->id);
-	return i < REPLICAS && (stale_get(&fill->f->blocks.stale, no) >> i & 1);
+	i = slot_of_server(now, target(fill)->id);
+	return i < SLOTS && (stale_get(&fill->f->blocks.stale, no) >> i & 1);
 }
 
 static bool is_stray(struct fill *fill, uint64_t no)
 {
 	const server_id_t id = target(fill)->id;
-	server_id_t then[REPLICAS], now[REPLICAS];
+	server_id_t then[SLOTS], now[SLOTS];
 
 	return map_place(fill->plan.map, fill->plan.site, fill->f->ino, no, then) == 0 &&
-	       find_server(then, id) == REPLICAS && file_place(fill->f, no, now) &&
-	       find_server(now, id) == REPLICAS;
+	       slot_of_server(then, id) == SLOTS && file_place(fill->f, no, now) &&
+	       slot_of_server(now, id) == SLOTS;
 }
 
 bool fill_needs_tidying(const struct file *f)
@@ -520,7 +511,7 @@ enum fill_state fill_run(struct file *f)
 	if (!fill) {
 		if (!move_plan(f, &plan))
 			return FILL_RUNS;
-		if (plan.k == REPLICAS)
+		if (plan.k == SITES_WANTED)
 			return FILL_FAILED;
 		fill = f->repair.fill = begin(f, &plan);
 	}
@@ -564,15 +555,15 @@ static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, 
 {
 	const struct fill *fill = f->repair.fill;
 	const slot_sets_t allowed = may_lack(f, &fill->plan);
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (run->last - run->first > LACKS_MAX)
 		return false;
 	for (uint64_t no = run->first;; no++) {
 		bool placed = map_place(fill->plan.map, fill->plan.site, f->ino, no, server) == 0;
-		unsigned i = placed ? find_server(server, id) : REPLICAS;
+		unsigned i = placed ? slot_of_server(server, id) : SLOTS;
 
-		if (i < REPLICAS && (fill->plan.fitted ? stale_add(stale, no, no, i, allowed)
+		if (i < SLOTS && (fill->plan.fitted ? stale_add(stale, no, no, i, allowed)
 		                                       : stale_set(stale, no, no, i)) < 0)
 			return false;
 		if (no == run->last)

@@ -17,20 +17,20 @@ bool move_plan(const struct file *f, struct move_plan *out)
 	if (out->fitted) {
 		map_fit_sites(out->map, f->ino, f->blocks.site, out->site);
 		out->shared = true;
-		out->k = out->map->version > f->blocks.map->version && out->site[0] ? 0 : REPLICAS;
-		out->k = map_allows(f->v->rpc.newest, f->ino, out->site) ? out->k : REPLICAS;
+		out->k = out->map->version > f->blocks.map->version && out->site[0] ? 0 : SITES_WANTED;
+		out->k = map_allows(f->v->rpc.newest, f->ino, out->site) ? out->k : SITES_WANTED;
 		return true;
 	}
 	memcpy(out->site, f->blocks.site, sizeof(out->site));
-	while (out->k < REPLICAS && f->blocks.site[out->k] != from)
+	while (out->k < SITES_WANTED && f->blocks.site[out->k] != from)
 		out->k++;
-	if (out->k < REPLICAS)
+	if (out->k < SITES_WANTED)
 		out->site[out->k] = to;
 	out->shared = !sites_distinct(out->site) || !sites_distinct(f->blocks.site);
 	if ((out->shared && from != to) || map_site_servers(out->map, to) == 0)
-		out->k = REPLICAS; /* two replicas of a block cannot be on one server */
+		out->k = SITES_WANTED; /* two replicas of a block cannot be on one server */
 	if (!map_allows_site(out->map, f->ino, to) || !map_allows_site(f->v->rpc.newest, f->ino, to))
-		out->k = REPLICAS;
+		out->k = SITES_WANTED;
 	return true;
 }
 
@@ -55,16 +55,16 @@ static bool site_stays(const struct file *f, struct map_layout then, uint16_t si
 /* True if one of these stale replicas is on a server that the file keeps. */
 static bool run_stays(const struct file *f, struct map_layout then, struct stale_run run, uint64_t *looked)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (!site_stays(f, then, f->blocks.site[i]))
 			run.mask &= (uint8_t)~(1u << i);
 	for (uint64_t no = run.first; run.mask; no++) {
 		if (++*looked > LOOKED_AT_MAX ||
 		    map_place(f->blocks.map, f->blocks.site, f->ino, no, server) < 0)
 			return true;
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if ((run.mask >> i & 1) && map_layout_uses(then, server[i]))
 				return true;
 		if (no == run.last)

@@ -200,12 +200,12 @@ static bool waits(const struct file *f)
 }
 
 /* Clean replicas on connected servers, nearest first. Then those that stand in. */
-static unsigned sources(struct file *f, uint64_t no, unsigned order[REPLICAS], server_id_t server[REPLICAS])
+static unsigned sources(struct file *f, uint64_t no, unsigned order[SLOTS], server_id_t server[SLOTS])
 {
 	unsigned all = replicas_by_nearness(f, no, order, server), n = 0;
 	const struct block *b = f->recovery.partial ? block_find(f, no) : NULL;
 
-	for (unsigned i = 0; b && i < REPLICAS; i++)
+	for (unsigned i = 0; b && i < SLOTS; i++)
 		if ((b->stands_in & ~block_stale(f, b)) >> i & 1)
 			order[all++] = i;
 	for (unsigned k = 0; k < all; k++)
@@ -218,8 +218,8 @@ static unsigned sources(struct file *f, uint64_t no, unsigned order[REPLICAS], s
  * failure counts. */
 static void avoid_source(struct repair *r, const struct copy *c)
 {
-	unsigned order[REPLICAS], n;
-	server_id_t server[REPLICAS];
+	unsigned order[SLOTS], n;
+	server_id_t server[SLOTS];
 
 	n = sources(c->f, c->no, order, server);
 	if (n == 0 || order[r->shift % n] == c->from)
@@ -305,8 +305,8 @@ static bool copying(const struct repair *r, uint64_t no)
 static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority priority)
 {
 	struct file *f = r->f;
-	unsigned order[REPLICAS], n;
-	server_id_t server[REPLICAS];
+	unsigned order[SLOTS], n;
+	server_id_t server[SLOTS];
 	struct copy *c;
 	struct block *b = block_find(f, no);
 	const unsigned stands_in = b ? b->stands_in : 0;
@@ -344,7 +344,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 /* To one of the stale replicas in `mask`. */
 static bool copy_any(struct repair *r, uint64_t no, unsigned mask, enum priority priority)
 {
-	for (unsigned to = 0; to < REPLICAS; to++)
+	for (unsigned to = 0; to < SLOTS; to++)
 		if ((mask >> to & 1) && copy_one(r, no, to, priority))
 			return true;
 	return false;
@@ -440,7 +440,7 @@ static bool copy_some(struct repair *r)
 static bool copy_exceptions_anew(struct repair *r)
 {
 	for (unsigned k = 0; k < r->excepts; k++) {
-		server_id_t server[REPLICAS];
+		server_id_t server[SLOTS];
 		struct copy *c, *next;
 
 		DL_FOREACH_SAFE(r->copies, c, next)
@@ -448,7 +448,7 @@ static bool copy_exceptions_anew(struct repair *r)
 				on_copied(c, COPY_AGAIN);
 		if (!file_place(r->f, r->except[k], server))
 			return false;
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (server[i] == r->server && !lag_mark_lacking(r->f, r->except[k], i))
 				return false;
 	}
@@ -470,7 +470,7 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 		goto out_again;
 	/* The server did not get what was written after its blocks were listed. */
 	HASH_ITER(hh, f->blocks.table, b, next)
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SLOTS; i++)
 			if (b->server[i] == s && b->version.epoch == f->lease.epoch &&
 			    b->version.n > r->n_before && !lag_mark_lacking(f, b->no, i))
 				goto out_again;
@@ -514,12 +514,12 @@ static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
 static bool except(struct repair *r, uint64_t no)
 {
 	struct file *f = r->f;
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	unsigned clean, whole;
 
 	if (!file_place(f, no, server))
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		if (server[i] != r->server)
 			continue;
 		if (!lag_mark_lacking(f, no, i))
@@ -529,7 +529,7 @@ static bool except(struct repair *r, uint64_t no)
 		if (no == BLOCK_LOG && clean && !whole)
 			return false;
 		if (!file_list_varies(f))
-			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1);
+			r->alone |= whole != clean || (r->blank && slots_count(clean) < SITES_WANTED - 1);
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
 		note_needs(r, whole);

@@ -41,13 +41,13 @@ bool move_go(struct file *f);
 /* Where the file lies after the move that is wanted. */
 struct move_plan {
 	const struct map *map;
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	unsigned k;   /* number of the replica that moves, unless the file is fitted */
 	bool fitted;  /* to the shape of the map (SITE_FITTED) */
 	bool shared;  /* the number of the replica on a new server differs from block to block */
 };
 
-/* False: the map is being fetched. plan.k = REPLICAS: such a move is not possible. */
+/* False: the map is being fetched. plan.k = SITES_WANTED: such a move is not possible. */
 bool move_plan(const struct file *f, struct move_plan *out);
 bool move_fills(const struct file *f, const struct move_plan *p, const struct map_server *s); /* with blocks */
 /* True if a replica that does not leave is out of sync. That is repaired first. */

@@ -164,12 +164,12 @@ void space_move_end(struct volume *v, server_id_t server, uint64_t bytes)
 
 /* The stale replicas that cannot be repaired because their servers are full. Servers that are down, or only
  * lag, are waited for. */
-static unsigned stale_and_full(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale,
+static unsigned stale_and_full(struct volume *v, const server_id_t server[SLOTS], uint8_t stale,
                                uint64_t bytes)
 {
 	unsigned slots = 0;
 
-	for (unsigned i = 0; i < REPLICAS && server[i]; i++) {
+	for (unsigned i = 0; i < SLOTS && server[i]; i++) {
 		struct peer *p = stale >> i & 1 ? peer_get(v, server[i]) : NULL;
 
 		if (!p)
@@ -180,27 +180,27 @@ static unsigned stale_and_full(struct volume *v, const server_id_t server[REPLIC
 	return slots;
 }
 
-void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
+void space_claim(struct volume *v, const server_id_t server[SLOTS], uint8_t stale, uint64_t bytes)
 {
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (!(stale >> i & 1))
 			peer_get(v, server[i])->claimed += bytes;
 }
 
-void space_unclaim(struct volume *v, const server_id_t server[REPLICAS])
+void space_unclaim(struct volume *v, const server_id_t server[SLOTS])
 {
-	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
+	for (unsigned i = 0; i < SLOTS && server[i]; i++)
 		peer_get(v, server[i])->claimed = 0;
 }
 
-int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
+int space_check(const struct file *f, const server_id_t server[SLOTS], uint8_t stale, uint64_t bytes)
 {
 	struct volume *v = f->v;
 	const bool varies = file_list_varies(f);
 	const slot_sets_t counted = varies ? file_counted(f) : slot_set(3) | slot_set(5) | slot_set(6);
 	unsigned enough = 0, full = 0;
 
-	for (unsigned i = 0; i < REPLICAS && server[i]; i++) {
+	for (unsigned i = 0; i < SLOTS && server[i]; i++) {
 		struct peer *p = peer_get(v, server[i]);
 		uint64_t need = bytes + p->claimed;
 

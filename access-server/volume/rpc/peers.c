@@ -319,7 +319,7 @@ nsec_t rpc_progress_until(struct rpc *const *rpc)
 {
 	nsec_t until = 0;
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (rpc[i] && rpc[i]->progressed && !peer_get(rpc[i]->v, rpc[i]->m.dst)->down)
 			until = MAX(until, rpc[i]->progressed + PROGRESS_HOLDS);
 	return until;

@@ -123,7 +123,7 @@ struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct ms
                              bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
 void rpc_cancel(struct rpc *rpc); /* may be NULL */
 /* Until when no further replica is asked for a read, because one of those that were tells of progress. `rpc`
- * has REPLICAS entries, and any may be NULL. */
+ * has SLOTS entries, and any may be NULL. */
 nsec_t rpc_progress_until(struct rpc *const *rpc);
 
 /* A core server is sealed above the epoch of the lease on `f`: another server has taken the file (trap A10c).
@@ -154,11 +154,11 @@ void space_move_begin(struct volume *v, server_id_t server, uint64_t bytes);
 void space_move_end(struct volume *v, server_id_t server, uint64_t bytes);
 /* Has a quorum of the file promised space for `bytes`, not counting stale replicas? Below LEVEL_QUORUMS any two
  * servers do. 1: yes; 0: not yet; -ENOSPC. */
-int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
+int space_check(const struct file *f, const server_id_t server[SLOTS], uint8_t stale, uint64_t bytes);
 /* Reserves promised space for one block of a write, so that its other blocks do not count on it too. To be
  * undone by space_unclaim(). */
-void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
-void space_unclaim(struct volume *v, const server_id_t server[REPLICAS]);
+void space_claim(struct volume *v, const server_id_t server[SLOTS], uint8_t stale, uint64_t bytes);
+void space_unclaim(struct volume *v, const server_id_t server[SLOTS]);
 /* Returns how much of it was promised. */
 uint64_t space_use(struct volume *v, server_id_t server, uint64_t bytes);
 void space_settled(struct volume *v, server_id_t server, uint64_t paid); /* the record is freed */

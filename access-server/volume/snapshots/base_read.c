@@ -20,8 +20,8 @@ struct part {
 	uint32_t last;     /* the end of all that are wanted */
 	uint8_t *found;    /* enum found of each page */
 	struct slice data; /* has each page at its place */
-	server_id_t server[REPLICAS];
-	struct rpc *rpc[REPLICAS];
+	server_id_t server[SLOTS];
+	struct rpc *rpc[SLOTS];
 	unsigned replicas, asked, bad;
 	uint32_t era;
 	struct vol_timer timer;
@@ -54,7 +54,7 @@ static uint64_t start_of(const struct base_read *r)
 static void part_quiet(struct part *p)
 {
 	timer_stop(volume_of(p->read), &p->timer);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		rpc_cancel(p->rpc[i]);
 		p->rpc[i] = NULL;
 	}
@@ -255,6 +255,14 @@ static void part_bad(struct part *p)
 	part_goes_on(p);
 }
 
+static bool awaits_reply(const struct part *p)
+{
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (p->rpc[i])
+			return true;
+	return false;
+}
+
 /* Asks the next replica. If all were asked, waits for an answer and then begins again. */
 static void part_next(struct part *p)
 {
@@ -267,7 +275,7 @@ static void part_next(struct part *p)
 	else if (p->asked < p->replicas)
 		ask(p, p->asked++);
 	else
-		timer_set(v, &p->timer, v->now + (p->rpc[0] || p->rpc[1] || p->rpc[2] ? 5 * RETRY : RETRY));
+		timer_set(v, &p->timer, v->now + (awaits_reply(p) ? 5 * RETRY : RETRY));
 }
 
 static void part_begin(struct part *p)
@@ -287,7 +295,7 @@ static void part_begin(struct part *p)
 
 static bool same_replicas(const struct part *p)
 {
-	server_id_t now[REPLICAS];
+	server_id_t now[SLOTS];
 	const unsigned n = view_replicas(p->read->view, p->layer, p->read->no, now);
 	unsigned same = 0;
 

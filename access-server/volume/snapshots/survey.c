@@ -143,11 +143,11 @@ static bool counts_for(const struct survey *s, server_id_t id, uint64_t no)
 {
 	const struct place *p = &s->view->place[s->layer];
 	const unsigned stale = stale_get(&s->stale, no);
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (map_place(p->map, p->site, s->view->base.layer[s->layer].origin, no, server) < 0)
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		if (server[i] == id && !(stale >> i & 1))
 			return true;
 	return false;
@@ -255,7 +255,7 @@ static void layer_begin(struct survey *s)
 {
 	struct view *w = s->view;
 	const struct place *p = &w->place[MIN(s->layer, LAYERS_MAX - 1u)];
-	server_id_t nearest[REPLICAS] = {0};
+	server_id_t nearest[SLOTS] = {0};
 	const struct map_server *near;
 
 	forget_servers(s);

@@ -238,18 +238,19 @@ static nsec_t distance(struct volume *v, const struct place *p, unsigned slot, s
 	return peer_rtt(v, s) ? peer_rtt(v, s) : NSEC_SEC;
 }
 
-unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server_id_t out[REPLICAS])
+unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server_id_t out[SLOTS])
 {
 	const struct place *p = &w->place[layer];
 	const unsigned stale = stale_get(&p->stale, no);
-	server_id_t server[REPLICAS];
-	nsec_t far[REPLICAS];
+	const unsigned slots = slots_rotation(p->site);
+	server_id_t server[SLOTS];
+	nsec_t far[SLOTS];
 	unsigned n = 0, at;
 
 	if (map_place(p->map, p->site, w->base.layer[layer].origin, no, server) < 0)
 		return 0;
-	for (unsigned k = 0; k < REPLICAS; k++) {
-		const unsigned i = (unsigned)((no + k) % REPLICAS); /* those in one site take turns */
+	for (unsigned k = 0; k < slots; k++) {
+		const unsigned i = (unsigned)((no + k) % slots); /* those in one site take turns */
 		nsec_t d;
 
 		if (!server[i] || stale >> i & 1 || stale_has_server(&p->stale, server[i]))

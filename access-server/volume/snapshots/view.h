@@ -9,8 +9,8 @@
 struct place {
 	uint64_t version;
 	const struct map *map; /* belongs to maps.c */
-	uint16_t site[REPLICAS];
-	uint32_t moved[REPLICAS];
+	uint16_t site[SLOTS];
+	uint32_t moved[SLOTS];
 	struct stale_map stale;
 };
 
@@ -47,7 +47,7 @@ bool view_holds(const struct view *w, uint32_t era); /* a reply counts that was 
 void view_refresh(struct view *w); /* the stale maps may name too much by now */
 uint64_t view_layer_limit(const struct view *w, unsigned layer);
 /* The servers that are not stale for the block, nearest first. Returns how many. */
-unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server_id_t out[REPLICAS]);
+unsigned view_replicas(const struct view *w, unsigned layer, uint64_t no, server_id_t out[SLOTS]);
 uint64_t view_placement(const struct view *w, unsigned layer, server_id_t server); /* its placement_id() */
 
 /* --- base_read.c, survey.c: the view has come --- */

@@ -15,6 +15,7 @@
  *
  * An install may bring a block that belongs elsewhere, so all blocks have to be looked at after the last one.
  * That is put off while a file is repaired: each look would only be followed by the next. */
+#include "common/topology/quorums.h"
 #include "core-server/replica/internal.h"
 
 #define REPAIR_OVER (5 * NSEC_SEC)  /* without an install */
@@ -25,7 +26,7 @@ struct tidy {
 	file_id_t file;
 	uint64_t map, seal;       /* of its record when the catalog was asked; then of the placement told */
 	uint64_t place, newest;
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	bool held;
 	bool began, recorded;
 	bool more;                /* something stays: in use, or placed here by the newest map only */
@@ -71,7 +72,7 @@ void tidy_add(struct replica *r, const uint8_t *a, uint64_t map, uint64_t seal)
 		.held = id >> Q_FILES_WHAT_SHIFT == Q_FILES_HELD,
 	};
 
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SITES_WANTED; i++)
 		t.site[i] = get_u16le(a + 24 + 2 * i);
 	if (put_off(r, t.file))
 		return; /* the next walk over all files finds it again */
@@ -129,11 +130,11 @@ static const struct map *map_of(struct replica *r, uint64_t version)
 
 static bool lies_here(const struct replica *r, const struct tidy *t, const struct map *m, uint64_t block)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (map_place(m, t->site, t->file, block, server) < 0)
 		return false;
-	return server[0] == r->config.server || server[1] == r->config.server || server[2] == r->config.server;
+	return slot_of_server(server, r->config.server) < SLOTS;
 }
 
 /* The catalog's answer is still true, and nobody counts on what is here. The file need not be complete here: a

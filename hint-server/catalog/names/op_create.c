@@ -55,9 +55,10 @@ static bool valid_type(const struct msg_op_create *op)
 bool new_file_place(struct catalog *c, struct inode *i, const struct map *map, uint16_t home,
                     uint8_t block_shift, session_id_t holder)
 {
-	uint16_t sites[REPLICAS];
+	uint16_t sites[SLOTS];
 
-	if (map_choose_sites(map, i->ino, home, sites) < 0 || (!sites[2] && catalog_level(c) < LEVEL_QUORUMS))
+	if (map_choose_sites(map, i->ino, home, sites) < 0 ||
+	    (!sites[SITES_WANTED - 1] && catalog_level(c) < LEVEL_QUORUMS))
 		return false;
 	i->site0 = sites[0];
 	i->site1 = sites[1];

@@ -89,11 +89,11 @@ static void give_back(struct catalog *c, uint64_t ino)
  * incomplete. */
 static void mark_refill(struct catalog *c, struct inode *i, const struct map *map)
 {
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
 	struct server_record s;
 
 	for (unsigned n = 0; n < map->servers; n++)
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SITES_WANTED; k++)
 			if (map->server[n].site == site[k] && server_load(c, map->server[n].id, &s) &&
 			    s.complete_from >= file_order(i->ino))
 				i->flags |= (uint8_t)(INO_REFILL_0 << k);

@@ -87,9 +87,9 @@ static bool keeps_three(const struct map *m, server_id_t id, uint16_t site)
 		left += stays;
 		beside += stays && leaving && m->server[k].site == leaving->site;
 	}
-	if (before == REPLICAS - 1 && leaving && beside < REPLICAS - 1)
+	if (before == SITES_WANTED - 1 && leaving && beside < SITES_WANTED - 1)
 		return false;
-	return left >= REPLICAS && sites_with_servers(m, id, site) >= MIN(before, (unsigned)REPLICAS);
+	return left >= SITES_WANTED && sites_with_servers(m, id, site) >= MIN(before, (unsigned)SITES_WANTED);
 }
 
 struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site)

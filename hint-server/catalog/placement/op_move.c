@@ -24,9 +24,9 @@ static uint32_t *moves_of_slot(struct inode *i, int k)
 	return k == 0 ? &i->moved0 : k == 1 ? &i->moved1 : &i->moved2;
 }
 
-static int replica_in(const uint16_t sites[REPLICAS], uint16_t site)
+static int replica_in(const uint16_t sites[SLOTS], uint16_t site)
 {
-	for (int k = 0; k < REPLICAS; k++)
+	for (int k = 0; k < SITES_WANTED; k++)
 		if (sites[k] == site)
 			return k;
 	return -1;
@@ -45,13 +45,13 @@ static bool drained(const struct catalog *c, const struct map *to, uint16_t site
  * several replicas, that goes for all but one of each block. */
 static bool can_place(struct catalog *c, const struct inode *i, const struct map *to, int k, uint16_t site)
 {
-	uint16_t sites[REPLICAS] = {i->site0, i->site1, i->site2};
+	uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
 	const struct map *by = map_cached(c, i->map);
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	if (!by || i->flags & INO_QUORUMS || (catalog_level(c) >= LEVEL_QUORUMS && !sites_distinct(sites)))
 		return false; /* op_reshape.c */
-	for (int j = 0; j < REPLICAS; j++) {
+	for (int j = 0; j < SITES_WANTED; j++) {
 		unsigned changes = map_site_changes(by, to, sites[j]);
 		bool shared = (slots_in_site(sites, sites[j]) & ~(1u << j)) != 0;
 
@@ -72,7 +72,7 @@ static bool others_lag(struct catalog *c, const struct inode *i, int k)
 {
 	struct stale_map stale;
 	struct stale_run run;
-	const uint16_t sites[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
 	const unsigned here = slots_in_site(sites, sites[k]);
 	const unsigned refilled = here == 1u << k ? (unsigned)INO_REFILL_0 << k : 0;
 	bool lag = catalog_refilling(c) || i->flags & INO_REFILL & ~refilled;
@@ -137,7 +137,7 @@ enum status op_move(struct catalog *c, const struct msg *m, struct catalog_reply
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG) || (op->from == 0) != (op->to == 0))
 		return STATUS_INVALID;
-	const uint16_t sites[REPLICAS] = {i.site0, i.site1, i.site2};
+	const uint16_t sites[SLOTS] = {i.site0, i.site1, i.site2};
 
 	map = map_cached(c, op->map ? op->map : i.map);
 	if (!map)
@@ -157,16 +157,16 @@ enum status op_move(struct catalog *c, const struct msg *m, struct catalog_reply
 
 /* The release says what the replica lacks at its new place. At the old one, where it stays, that is not
  * known: recovery has to find out. */
-static void stays(struct inode *i, const uint16_t sites[REPLICAS], const struct msg_op_release *op)
+static void stays(struct inode *i, const uint16_t sites[SLOTS], const struct msg_op_release *op)
 {
-	for (unsigned k = 0; k < REPLICAS && op->move_to != op->from; k++)
+	for (unsigned k = 0; k < SITES_WANTED && op->move_to != op->from; k++)
 		if (sites[k] == op->from)
 			i->flags |= (uint8_t)(INO_REFILL_0 << k);
 }
 
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op)
 {
-	const uint16_t sites[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
 	uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
 	const struct map *map = map_cached(c, op->map);
 	int k = replica_in(sites, op->from), t = replica_in(sites, op->move_to);

@@ -63,7 +63,7 @@ static bool may_go_alone(struct catalog *c, const struct inode *i, const struct 
 	if (q->denied || (c->policy.verdict && c->policy.verdict != site))
 		return false;
 	/* The file would need both sites for its next recovery. */
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (sites[k] != site && quorums_depend_on(quorums_load(c, i), sites, sites[k]) &&
 		    !accept_asked(c, i->ino))
 			return false;

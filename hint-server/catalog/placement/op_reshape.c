@@ -14,12 +14,12 @@
 
 /* A site that stays keeps the number of its move, and a new one gets the next. Only the first slot of a site
  * counts. The others keep the highest number, so that none is used twice. */
-static void set_sites(struct inode *i, const uint16_t site[REPLICAS], uint32_t last)
+static void set_sites(struct inode *i, const uint16_t site[SLOTS], uint32_t last)
 {
-	const uint32_t before[REPLICAS] = {i->moved0, i->moved1, i->moved2};
-	uint32_t moved[REPLICAS];
+	const uint32_t before[SLOTS] = {i->moved0, i->moved1, i->moved2};
+	uint32_t moved[SLOTS];
 
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < SLOTS; k++) {
 		const unsigned had = slots_in_site(INODE_SITES(i), site[k]);
 
 		if (!slots_first_in_site(site, k))
@@ -41,7 +41,7 @@ static uint32_t last_move(const struct inode *i)
 }
 
 /* Finds its sites by `map`. False: it may not go there. */
-static bool find_sites(struct catalog *c, const struct inode *i, const struct map *map, uint16_t site[REPLICAS])
+static bool find_sites(struct catalog *c, const struct inode *i, const struct map *map, uint16_t site[SLOTS])
 {
 	if (!map || map->version <= i->map || map->servers == 0 || last_move(i) == UINT32_MAX ||
 	    !inode_in_use(c, i) || catalog_refilling(c) || i->flags & INO_REFILL)
@@ -52,7 +52,7 @@ static bool find_sites(struct catalog *c, const struct inode *i, const struct ma
 
 bool reshape_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op)
 {
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 
 	return catalog_level(c) >= LEVEL_ONE_COPY && inode_is(i, S_IFREG) &&
 	       !find_sites(c, i, map_cached(c, op->map), site);
@@ -61,7 +61,7 @@ bool reshape_refused(struct catalog *c, const struct inode *i, const struct msg_
 static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
 {
 	const uint32_t last = last_move(i);
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	struct inode next = *i;
 	slot_sets_t usual, list, in_sync;
 

@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 
 struct sites {
-	uint16_t at[REPLICAS];
+	uint16_t at[SLOTS];
 };
 
 static struct sites sites_of(const struct inode *i)
@@ -56,7 +56,7 @@ static uint64_t bits_of(const struct sites *s, unsigned replicas)
 {
 	uint64_t bits = 0;
 
-	for (unsigned k = 0; k < REPLICAS && s->at[k]; k++)
+	for (unsigned k = 0; k < SLOTS && s->at[k]; k++)
 		if (slots_count(slots_in_site(s->at, s->at[k])) >= replicas)
 			bits |= (uint64_t)1 << (s->at[k] - 1);
 	return bits;
@@ -68,7 +68,7 @@ static unsigned differing(const struct map *by, const struct map *to, const stru
 {
 	unsigned n = 0;
 
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < SLOTS; k++) {
 		unsigned changes = map_site_changes(by, to, sites->at[k]);
 		unsigned here = slots_in_site(sites->at, sites->at[k]);
 
@@ -84,11 +84,11 @@ static unsigned differing(const struct map *by, const struct map *to, const stru
 static bool find_site(const struct map *to, const struct inode *i, const struct sites *sites, unsigned k,
                       struct catalog_move *out)
 {
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 
 	out->from = out->to = sites->at[k];
 	if (map_site_servers(to, sites->at[k]) == 0 && sites_distinct(sites->at))
-		out->to = map_best_site(to, i->ino, sites->at, REPLICAS);
+		out->to = map_best_site(to, i->ino, sites->at, SLOTS);
 	return out->to != out->from ? out->to != 0 : map_place(to, sites->at, i->ino, 0, server) == 0;
 }
 
@@ -105,7 +105,7 @@ enum step_worth {
 static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, const struct map *by,
                                      const struct map *to)
 {
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	const struct map_layout now = {by, INODE_SITES(i)}, then = {to, site};
 	struct catalog_server known;
 	bool drained = false, dead = false;
@@ -152,7 +152,7 @@ static bool find_step(struct catalog *c, const struct inode *i, struct catalog_m
 		if (!by || !to || map_project_sites(to, file_project(i->ino)) != allowed)
 			continue;
 		if (catalog_level(c) >= LEVEL_QUORUMS &&
-		    (outside || !sites_distinct(sites.at) || map_safety_in(to, allowed).sites < REPLICAS)) {
+		    (outside || !sites_distinct(sites.at) || map_safety_in(to, allowed).sites < SITES_WANTED)) {
 			step.from = step.to = SITE_FITTED;
 			worth = judge_reshape(c, i, by, to);
 		} else if ((n = differing(by, to, &sites, &k)) > 1) {
@@ -240,15 +240,15 @@ bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *o
 
 bool catalog_move_elsewhere(struct catalog *c, struct catalog_move *move, const uint16_t *but, unsigned n)
 {
-	uint16_t taken[REPLICAS + SITES_MAX];
+	uint16_t taken[SLOTS + SITES_MAX];
 	const struct map *map = map_cached(c, move->map);
 	struct inode i;
 
 	if (!map || move->to == move->from || n > SITES_MAX || !inode_load(c, move->ino, &i))
 		return false;
-	memcpy(taken, sites_of(&i).at, sizeof(uint16_t[REPLICAS]));
-	memcpy(taken + REPLICAS, but, n * sizeof(*but));
-	move->to = map_best_site(map, i.ino, taken, REPLICAS + n);
+	memcpy(taken, sites_of(&i).at, sizeof(uint16_t[SLOTS]));
+	memcpy(taken + SLOTS, but, n * sizeof(*but));
+	move->to = map_best_site(map, i.ino, taken, SLOTS + n);
 	return move->to != 0;
 }
 
@@ -269,13 +269,13 @@ bool catalog_move_next(struct catalog *c, uint64_t *ino, unsigned max, struct ca
 	return false;
 }
 
-/* Which replica of the file the map has on the server; REPLICAS: none. */
+/* Which replica of the file the map has on the server; SLOTS: none. */
 static unsigned replica_at(const struct map *m, server_id_t server, const struct sites *sites)
 {
 	const struct map_server *s = map_find_server(m, server);
 	unsigned k = 0;
 
-	while (k < REPLICAS && (!s || sites->at[k] != s->site))
+	while (k < SLOTS && (!s || sites->at[k] != s->site))
 		k++;
 	return k;
 }
@@ -283,7 +283,7 @@ static unsigned replica_at(const struct map *m, server_id_t server, const struct
 static void put_answer(const struct catalog *c, uint8_t *out, const struct inode *i, enum q_files_what what,
                        unsigned k)
 {
-	const uint32_t moved[REPLICAS + 1] = {i->moved0, i->moved1, i->moved2, 0};
+	const uint32_t moved[SLOTS + 1] = {i->moved0, i->moved1, i->moved2, 0};
 
 	put_u64le(out, i->ino | (uint64_t)what << Q_FILES_WHAT_SHIFT);
 	put_u64le(out + 8, placement_id(i->map, moved[k]));
@@ -298,7 +298,7 @@ static bool inherits(const struct catalog *c, const struct map *by, const struct
 {
 	const unsigned k = replica_at(c->map, id, sites);
 
-	for (const struct map_server *s = by->server; k < REPLICAS && s < by->server + by->servers; s++)
+	for (const struct map_server *s = by->server; k < SLOTS && s < by->server + by->servers; s++)
 		if (s->site == sites->at[k] && !map_find_server(c->map, s->id))
 			return true;
 	return false;
@@ -333,11 +333,11 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 		return false;
 	now = replica_at(by, asker, &sites);
 	next = replica_at(c->map, asker, &sites);
-	if (now == REPLICAS && next == REPLICAS) {
+	if (now == SLOTS && next == SLOTS) {
 		put_answer(c, answer, &i, Q_FILES_LEFT, now);
 		return !held;
 	}
-	put_answer(c, answer, &i, held ? Q_FILES_HELD : Q_FILES_PLACED, now < REPLICAS ? now : next);
+	put_answer(c, answer, &i, held ? Q_FILES_HELD : Q_FILES_PLACED, now < SLOTS ? now : next);
 	return tidy != i.map;
 }
 
@@ -357,7 +357,7 @@ void catalog_count_crowded(struct catalog *c, uint64_t after, unsigned inodes_ma
 		out->last = ino;
 		if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG))
 			continue;
-		if (sites_distinct((uint16_t[]){i.site0, i.site1, i.site2}))
+		if (sites_distinct(INODE_SITES(&i)))
 			return;
 		if (inode_in_use(c, &i) && out->files++ == 0)
 			out->first = ino;

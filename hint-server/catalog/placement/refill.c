@@ -108,7 +108,7 @@ bool refill_wanted(struct catalog *c, const struct inode *i)
 		return false;
 	stale_init(&stale);
 	(void)catalog_stale(c, i->ino, &stale);
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		whole |= stale_whole(&stale, k);
 	stale_fini(&stale);
 	return whole;
@@ -125,7 +125,7 @@ void refill_apply(struct catalog *c, struct inode *i)
 	if (names_servers(c, i)) {
 		apply_to_servers(c, i, &stale);
 	} else {
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SITES_WANTED; k++)
 			if (i->flags & INO_REFILL_0 << k && mark_slot(c, i, &stale, k))
 				i->flags &= (uint16_t)~(INO_REFILL_0 << k);
 		inode_set_stale(c, i, &stale);
@@ -161,7 +161,7 @@ void refill_keep(struct catalog *c, struct inode *i)
 
 	stale_init(&stale);
 	(void)catalog_stale(c, i->ino, &stale);
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (stale_whole(&stale, k))
 			i->flags |= (uint8_t)(INO_REFILL_0 << k);
 	for (unsigned k = 0; k < stale.servers_n; k++)

@@ -64,7 +64,7 @@ void inode_unmark_orphan(struct catalog *c, const struct inode *i); /* it gets a
 void inode_drop_link(struct catalog *c, struct inode *i, uint64_t now);
 void inode_set_stale(struct catalog *c, struct inode *i, const struct stale_map *s);
 void inode_set_damaged(struct catalog *c, struct inode *i, bool damaged); /* the caller stores the inode */
-#define INODE_SITES(i) ((const uint16_t[REPLICAS]){(i)->site0, (i)->site1, (i)->site2})
+#define INODE_SITES(i) ((const uint16_t[SLOTS]){(i)->site0, (i)->site1, (i)->site2})
 static inline bool inode_is(const struct inode *i, uint32_t type)
 {
 	return (i->mode & 0170000u) == type;

@@ -45,7 +45,7 @@ void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list)
 
 	if (list == before)
 		return;
-	for (unsigned s = 0; s < REPLICAS; s++) {
+	for (unsigned s = 0; s < SLOTS; s++) {
 		const int more =
 			quorums_depend_on(list, sites, sites[s]) - quorums_depend_on(before, sites, sites[s]);
 

@@ -264,5 +264,7 @@ const struct map *catalog_map(const struct catalog *c)
 
 unsigned catalog_copies(const struct catalog *c)
 {
-	return catalog_level(c) < LEVEL_QUORUMS ? REPLICAS : MAX(MIN(c->map->servers, (unsigned)REPLICAS), 1u);
+	if (catalog_level(c) < LEVEL_QUORUMS)
+		return SITES_WANTED;
+	return MAX(MIN(c->map->servers, (unsigned)SITES_WANTED), 1u);
 }

@@ -50,7 +50,7 @@ void usage_add(struct project_usage *u, const struct inode *i, int sign)
 		return;
 	u->files += one;
 	u->pages += one * (i->pages + i->retained);
-	for (unsigned k = 0; k < REPLICAS && inode_is(i, S_IFREG); k++)
+	for (unsigned k = 0; k < SLOTS && inode_is(i, S_IFREG); k++)
 		if (slots_first_in_site(INODE_SITES(i), k) && INODE_SITES(i)[k] - 1u < SITES_MAX)
 			u->in_site[INODE_SITES(i)[k] - 1] += one;
 }

@@ -64,7 +64,7 @@ static bool is_absent(const void *r, server_id_t id)
 static bool enough_are_present(const struct restore *r, const struct map *m)
 {
 	const unsigned sites = map_safety(m).sites;
-	uint16_t site[REPLICAS], lacking = 0;
+	uint16_t site[SLOTS], lacking = 0;
 	const struct map_layout l = {m, site};
 
 	for (const struct map_server *s = m->server; s < m->server + m->servers; s++) {
@@ -74,7 +74,7 @@ static bool enough_are_present(const struct restore *r, const struct map *m)
 			return false;
 		lacking = s->site;
 	}
-	if (!lacking || sites >= REPLICAS)
+	if (!lacking || sites >= SITES_WANTED)
 		return true;
 	return map_choose_sites(m, 0, lacking, site) == 0 &&
 	       slot_sets_meet(slots_left(l, is_absent, r), quorums_usual(l));
@@ -83,7 +83,7 @@ static bool enough_are_present(const struct restore *r, const struct map *m)
 /* A project with few sites may have all its replicas of a block on absent servers. 0: none has. */
 static project_t project_short_of_servers(const struct restore *r, const struct map *m)
 {
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 	const struct map_layout l = {m, site};
 
 	for (const struct map_rule *rule = m->rule; rule < m->rule + m->rules; rule++)

@@ -47,7 +47,7 @@ static struct version told(const struct inode *i)
 
 static bool one_of_two_sites(const struct layout *l, unsigned slots)
 {
-	for (unsigned k = 0; k < REPLICAS && l->site[k] && sites_count(l->site) == 2; k++)
+	for (unsigned k = 0; k < SLOTS && l->site[k] && sites_count(l->site) == 2; k++)
 		if (!(slots_in_site(l->site, l->site[k]) & ~slots))
 			return true;
 	return false;
@@ -333,9 +333,9 @@ static void store(struct restore *r, struct restore_file *f)
 /* A site that is absent may have got the file by a later move, and would refuse an earlier one for ever. */
 static void skip_moves(struct layout *l, unsigned absent_slots)
 {
-	const uint32_t last = MAX(l->moved[0], MAX(l->moved[1], l->moved[2]));
+	const uint32_t last = slots_last_move(l->moved);
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (absent_slots >> k & 1)
 			l->moved[k] = last + MOVES_SKIPPED;
 }

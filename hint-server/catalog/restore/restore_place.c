@@ -67,11 +67,11 @@ static bool goes_by(const struct restore *r, const struct holding *h, const stru
 void place_view(const struct restore *r, const struct restore_file *f, const struct layout *l, uint64_t no,
                 struct block_view *out)
 {
-	struct version version[REPLICAS] = {0};
+	struct version version[SLOTS] = {0};
 
 	*out = (struct block_view){.winner.no = no};
 	CHECK(map_place(l->map, l->site, f->i.ino, no, out->server) == 0);
-	for (unsigned k = 0; k < REPLICAS && l->site[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && l->site[k]; k++) {
 		const enum server_state state = state_of(r, f, out->server[k], moved_of(l, l->site[k]));
 		const struct holding *h = holding_at(f, out->server[k]);
 		const struct inventory_block b = block_at(h, no);
@@ -86,7 +86,7 @@ void place_view(const struct restore *r, const struct restore_file *f, const str
 		if (rank_cmp(b.rank, out->winner.rank) > 0)
 			out->winner = b;
 	}
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (out->counting >> k & 1 && version_eq(version[k], out->winner.rank.version))
 			out->holding |= 1u << k;
 }
@@ -148,17 +148,17 @@ struct search {
 	struct fit best;
 	uint16_t pool[SITES_MAX]; /* the sites that have something of the file */
 	unsigned sites;
-	uint16_t tried[TRIED_MAX][REPLICAS]; /* with this map, in ascending order */
+	uint16_t tried[TRIED_MAX][SLOTS]; /* with this map, in ascending order */
 	unsigned trieds;
 };
 
 /* The first slot of a site has the number of its move, the others the highest one (op_reshape.c). */
 static void find_moves(const struct restore_file *f, struct layout *l)
 {
-	const uint32_t before[REPLICAS] = {f->i.moved0, f->i.moved1, f->i.moved2};
-	uint32_t last = MAX(before[0], MAX(before[1], before[2]));
+	const uint32_t before[SLOTS] = {f->i.moved0, f->i.moved1, f->i.moved2};
+	uint32_t last = slots_last_move(before);
 
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < SITES_WANTED; k++) {
 		const unsigned had = slots_in_site(INODE_SITES(&f->i), l->site[k]);
 
 		l->moved[k] = had ? before[__builtin_ctz(had)] : 0;
@@ -170,7 +170,7 @@ static void find_moves(const struct restore_file *f, struct layout *l)
 		}
 		last = MAX(last, l->moved[k]);
 	}
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (!slots_first_in_site(l->site, k))
 			l->moved[k] = last;
 }
@@ -214,12 +214,12 @@ static int by_site(const void *a, const void *b)
 	return *(const uint16_t *)a - *(const uint16_t *)b;
 }
 
-static bool is_new(struct search *s, const uint16_t site[REPLICAS])
+static bool is_new(struct search *s, const uint16_t site[SLOTS])
 {
 	uint16_t *sorted = s->tried[MIN(s->trieds, TRIED_MAX - 1u)];
 
 	memcpy(sorted, site, sizeof(s->tried[0]));
-	qsort(sorted, REPLICAS, sizeof(*sorted), by_site);
+	qsort(sorted, SLOTS, sizeof(*sorted), by_site);
 	for (unsigned i = 0; i < MIN(s->trieds, TRIED_MAX - 1u); i++)
 		if (memcmp(s->tried[i], sorted, sizeof(s->tried[0])) == 0)
 			return false;
@@ -227,12 +227,13 @@ static bool is_new(struct search *s, const uint16_t site[REPLICAS])
 	return true;
 }
 
-static void try_layout(struct search *s, const struct map *m, const uint16_t site[REPLICAS])
+static void try_layout(struct search *s, const struct map *m, const uint16_t site[SLOTS])
 {
-	struct layout l = {.map = m, .site = {site[0], site[1], site[2]}};
-	server_id_t server[REPLICAS];
+	struct layout l = {.map = m};
+	server_id_t server[SLOTS];
 	struct fit fit = {0};
 
+	memcpy(l.site, site, sizeof(l.site));
 	if (is_over(s) || map_place(m, site, s->f->i.ino, 0, server) < 0 || !is_new(s, site))
 		return;
 	find_moves(s->f, &l);
@@ -248,11 +249,11 @@ static void try_layout(struct search *s, const struct map *m, const uint16_t sit
 /* The shape that this map gives a file with these sites. */
 static void try_fitted(struct search *s, const struct map *m, uint16_t a, uint16_t b, uint16_t c)
 {
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 
 	if (is_over(s))
 		return;
-	map_fit_sites(m, s->f->i.ino, (const uint16_t[REPLICAS]){a, b, c}, site);
+	map_fit_sites(m, s->f->i.ino, (const uint16_t[SLOTS]){a, b, c}, site);
 	try_layout(s, m, site);
 }
 
@@ -286,16 +287,16 @@ static bool is_its_own(const struct restore *r, const struct restore_file *f, co
                        uint64_t no)
 {
 	const struct map *m = r->map[maps_find(r, (uint32_t)h->file.map)].map;
-	const uint16_t own = h->core->server.site, first[REPLICAS] = {own};
-	uint16_t site[REPLICAS] = {0};
-	server_id_t server[REPLICAS];
+	const uint16_t own = h->core->server.site, first[SLOTS] = {own};
+	uint16_t site[SLOTS] = {0};
+	server_id_t server[SLOTS];
 
 	map_fit_sites(m, f->i.ino, f->known ? INODE_SITES(&f->i) : first, site);
 	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1))
 		memcpy(site, first, sizeof(site));
 	if (map_place(m, site, f->i.ino, no, server) < 0)
 		return false;
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (server[k] == h->core->server.id)
 			return true;
 	return false;
@@ -357,7 +358,7 @@ void place_file(const struct restore *r, struct restore_file *f)
 	}
 	if (f->known)
 		try_layout(&s, r->map[maps_find(r, f->i.map)].map, INODE_SITES(&f->i));
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		add_to_pool(&s, INODE_SITES(&f->i)[k]);
 	for (unsigned at = maps_find(r, oldest); at < r->maps && !is_over(&s); at++)
 		try_map(&s, r->map[at].map);

@@ -38,15 +38,15 @@ struct holding {
 
 struct layout {
 	const struct map *map;
-	uint16_t site[REPLICAS];
-	uint32_t moved[REPLICAS];
+	uint16_t site[SLOTS];
+	uint32_t moved[SLOTS];
 	slot_sets_t usual;
 };
 
 /* What a recovery would find of a block. */
 struct block_view {
 	struct inventory_block winner; /* VERSION_NONE: a hole */
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	/* Slots whose servers: */
 	unsigned absent;
 	unsigned counting;   /* ... have the file completely, */

@@ -18,7 +18,7 @@ static bool stale_for_readers(struct catalog *c, const struct inode *i, struct s
 {
 	bool good = catalog_stale(c, i->ino, out);
 
-	for (unsigned k = 0; k < REPLICAS && sites_distinct(INODE_SITES(i)); k++)
+	for (unsigned k = 0; k < SITES_WANTED && sites_distinct(INODE_SITES(i)); k++)
 		if (i->flags & INO_REFILL_0 << k)
 			good = good && stale_add_beside(out, 0, BLOCK_ATTR, k) == 0;
 	return good && stale_coarsen(out, RUNS_TOLD);

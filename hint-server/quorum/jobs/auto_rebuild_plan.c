@@ -129,15 +129,15 @@ static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struc
 		return true;
 	if (left.sites < now.sites || left.machines < now.machines || left.copies < now.copies)
 		return false;
-	if (now.sites == REPLICAS)
+	if (now.sites == SITES_WANTED)
 		return true;
 	/* The site has several replicas of a block, and has to keep them. */
-	if (map_site_servers(then, p->first->site) < REPLICAS + 1 - now.sites)
+	if (map_site_servers(then, p->first->site) < SITES_WANTED + 1 - now.sites)
 		return false;
 	/* Flushes that wait for a dead disk go on without it once it is drained. */
 	if (now.sites == 2)
 		return catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2;
-	return now.machines == REPLICAS || (now.machines == 1 && dead_with_replicas(h, p) == 1);
+	return now.machines == SITES_WANTED || (now.machines == 1 && dead_with_replicas(h, p) == 1);
 }
 
 static bool lowers_safety(struct hint *h, struct rebuild_plan *p)
@@ -166,7 +166,7 @@ static bool has_needed_log(struct hint *h, const struct rebuild_plan *p)
 	while (catalog_any_log_next(h->catalog, log.ino, &log)) {
 		const struct log_finding found = takeovers_find(h, &log);
 
-		for (unsigned k = 0; k < REPLICAS && found.state >= LOG_HOME_SILENT; k++) {
+		for (unsigned k = 0; k < SLOTS && found.state >= LOG_HOME_SILENT; k++) {
 			const struct map_server *s = map_find_server(catalog_map(h->catalog), found.server[k]);
 
 			if (s && rebuild_includes(h, p, s))
@@ -212,12 +212,12 @@ static double share_of(const struct hint *h, const struct rebuild_plan *p, const
                        struct load site, struct load machine)
 {
 	const struct map *map = catalog_map(h->catalog);
-	const struct map_server *machines[REPLICAS];
+	const struct map_server *machines[SITES_WANTED];
 	struct load among = site;
 
-	if (map_safety(map).sites == REPLICAS)
+	if (map_safety(map).sites == SITES_WANTED)
 		return s->weight / site.weight;
-	if (map_site_machines(map, s->site, machines) <= REPLICAS &&
+	if (map_site_machines(map, s->site, machines) <= SITES_WANTED &&
 	    is_on_machine(p->first, s->id, s->site, s->machine))
 		among = machine;
 	return MAX(s->weight / among.weight, 1.0 / among.disks);

@@ -247,7 +247,7 @@ enum log_state {
 };
 struct log_finding {
 	enum log_state state;
-	server_id_t server[REPLICAS]; /* the home's, and then zeros */
+	server_id_t server[SLOTS]; /* the home's, and then zeros */
 	nsec_t silent;                /* for how long none of them has served, while this leader did */
 	session_id_t writer;          /* has lapsed, and has to end before a takeover; else 0 */
 };

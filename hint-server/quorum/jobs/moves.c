@@ -260,19 +260,22 @@ static bool site_up(const struct hint *h, uint16_t site)
 
 /* All servers of the sites that it will have must be well: those that are not drained have its data or get
  * it. */
-static bool can_fit(struct hint *h, const struct catalog_inode *i, const uint16_t now[REPLICAS])
+static bool can_fit(struct hint *h, const struct catalog_inode *i, const uint16_t now[SLOTS])
 {
-	uint16_t site[REPLICAS];
+	uint16_t site[SLOTS];
 
 	map_fit_sites(catalog_map(h->catalog), i->fields.ino, now, site);
-	return site_up(h, site[0]) && site_up(h, site[1]) && site_up(h, site[2]);
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (!site_up(h, site[k]))
+			return false;
+	return true;
 }
 
 /* Two replicas stay and must be complete, since the new one is filled from them; and its site must be well. */
 static bool can_go(struct hint *h, struct full_sites full, const struct catalog_inode *i,
                    struct catalog_move *move)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	uint16_t down[SITES_MAX];
 	unsigned n = 0;
 
@@ -280,7 +283,7 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 		return false;
 	if (move->from == SITE_FITTED)
 		return can_fit(h, i, site);
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (site[k] != move->from && !site_up(h, site[k]))
 			return false;
 	while (move->to && (!site_up(h, move->to) || (move->to != move->from && among(full.some, move->to)))) {
@@ -330,7 +333,7 @@ static void pass_dead(struct hint *h, struct catalog_move *move)
 	if (move->from == SITE_FITTED || move->map == newest->version ||
 	    catalog_level(h->catalog) < LEVEL_ONE_COPY || !catalog_inode(h->catalog, move->ino, &i))
 		return;
-	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 
 	if (catalog_map_get(h->catalog, move->map, &to) == 0 && keeps_dead(h, (struct map_layout){to, site}) &&
 	    catalog_map_get(h->catalog, i.fields.map, &by) == 0 &&
@@ -346,8 +349,8 @@ static void pass_dead(struct hint *h, struct catalog_move *move)
 static server_id_t server_down(struct hint *h, const struct catalog_inode *i, const struct catalog_move *move)
 {
 	const struct map *map = catalog_map(h->catalog);
-	const uint16_t now[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	uint16_t then[REPLICAS];
+	const uint16_t now[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	uint16_t then[SLOTS];
 
 	map_fit_sites(map, move->ino, now, then);
 	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)

@@ -122,14 +122,14 @@ static bool site_alive(struct hint *h, const struct map *map, uint16_t site)
  * such a server it can only be moved. */
 static unsigned slots_alive(struct hint *h, const struct msg_r_inode *i)
 {
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
 	const struct map *map = catalog_map(h->catalog);
 	struct map *own = NULL;
 	unsigned alive = 0;
 
 	if (i->map != map->version && catalog_map_get(h->catalog, i->map, &own) < 0)
 		return 0;
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (site_alive(h, map, site[k]) && (!own || site_alive(h, own, site[k])))
 			alive |= 1u << k;
 	if (own)
@@ -230,7 +230,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 		return true;
 	/* nothing else is wrong */
 	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due)
-		return !c.holder && slots_alive(h, &c.fields) == SLOTS_ALL;
+		return !c.holder && slots_alive(h, &c.fields) == SLOTS_STORED;
 	s = c.holder ? sess_find(h, c.holder) : NULL;
 	if (c.holder == asker || (s && !sess_lapsed(h, s))) {
 		/* The holder may not know about a new disk. It is asked for the file once, and its next grant
@@ -243,11 +243,11 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	     (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder))) && !loss_is_accepted(h, ino))
 		return false;
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS &&
-	    (c.quorums || !sites_distinct((uint16_t[]){c.fields.site0, c.fields.site1, c.fields.site2})))
+	    (c.quorums || !sites_distinct((uint16_t[SLOTS]){c.fields.site0, c.fields.site1, c.fields.site2})))
 		return servers_suffice(h, &c);
 	alive = slots_alive(h, &c.fields);
-	if (slots_count(alive) != REPLICAS - 1)
-		return alive == SLOTS_ALL;
+	if (slots_count(alive) != SITES_WANTED - 1)
+		return alive == SLOTS_STORED;
 	return c.unclean || c.holder || repairable_within(h, ino, alive);
 }
 

@@ -100,7 +100,7 @@ void takeovers_drop(struct hint *h)
 static void find_servers(struct hint *h, const struct catalog_inode *i, unsigned home, struct log_finding *out)
 {
 	const struct takeovers *t = &h->leader->jobs.takeovers;
-	server_id_t server[REPLICAS];
+	server_id_t server[SLOTS];
 	struct catalog_layout layout;
 	nsec_t served_at = t->since;
 	unsigned n = 0;
@@ -108,7 +108,7 @@ static void find_servers(struct hint *h, const struct catalog_inode *i, unsigned
 	if (!catalog_layout(h->catalog, i, &layout) ||
 	    map_place(layout.map, layout.site, i->fields.ino, BLOCK_LOG, server) < 0)
 		return;
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < SLOTS; k++) {
 		const struct home_server *s = server_find(t, server[k]);
 
 		if (!(home >> k & 1))
@@ -122,7 +122,7 @@ static void find_servers(struct hint *h, const struct catalog_inode *i, unsigned
 /* No recovery finds that out until somebody needs the file. */
 static bool home_is_new(struct hint *h, const struct catalog_inode *i, unsigned home, const server_id_t *server)
 {
-	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	const unsigned slot = (unsigned)__builtin_ctz(home);
 	bool all = server[0] && i->fields.state & INODE_STALE;
 	struct catalog_server s;
@@ -132,7 +132,7 @@ static bool home_is_new(struct hint *h, const struct catalog_inode *i, unsigned 
 		return false;
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
-	for (unsigned k = 0; all && k < REPLICAS && server[k]; k++)
+	for (unsigned k = 0; all && k < SLOTS && server[k]; k++)
 		all = !sites_distinct(site) ? catalog_is_blank(h->catalog, i->fields.ino, &stale, server[k])
 		                            : (i->refill & home || stale_whole(&stale, slot)) &&
 		                                      catalog_server(h->catalog, server[k], &s) &&

@@ -223,9 +223,9 @@ static bool lies_in(struct hint *h, uint64_t ino, uint64_t sites)
 
 	if (!catalog_inode(h->catalog, origin ? origin : ino, &i) || !S_ISREG(i.fields.mode))
 		return false;
-	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SLOTS; k++)
 		if (site[k] && sites >> (site[k] - 1) & 1)
 			return true;
 	return false;

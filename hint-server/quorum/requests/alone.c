@@ -42,7 +42,7 @@ static bool agrees(struct hint *h, const struct quorum_change *q)
 	    !catalog_layout(h->catalog, &i, &file))
 		return false;
 	by_policy = policy_allows(h, &file, q->alone, file.site[__builtin_ctz(q->alone)]);
-	for (unsigned k = 0; k < REPLICAS && file.site[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && file.site[k]; k++) {
 		const unsigned missing = slots_in_site(file.site, file.site[k]) & ~(unsigned)q->alone;
 
 		if (slots_count(missing) > servers_away(h, file.map, file.site[k], by_policy))

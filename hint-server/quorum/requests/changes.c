@@ -107,7 +107,7 @@ static int check_session(struct hint *h, struct request *r)
 static bool servers_come(struct hint *h, const struct msg *op)
 {
 	const struct map *m = catalog_map(h->catalog);
-	const bool storable = m->servers >= (catalog_level(h->catalog) >= LEVEL_QUORUMS ? 1 : REPLICAS);
+	const bool storable = m->servers >= (catalog_level(h->catalog) >= LEVEL_QUORUMS ? 1 : SITES_WANTED);
 	nsec_t until = MAX(h->leader->since, h->leader->jobs.moves.map_since);
 	struct catalog_stats have;
 
@@ -116,9 +116,9 @@ static bool servers_come(struct hint *h, const struct msg *op)
 	catalog_get_stats(h->catalog, &have);
 	if (storable && have.files)
 		return false;
-	if (sites_with_cores(m) < MIN((unsigned)REPLICAS, m->sites))
+	if (sites_with_cores(m) < MIN((unsigned)SITES_WANTED, m->sites))
 		until += storable ? SERVERS_WITHIN : SITES_WITHIN;
-	else if (m->servers < REPLICAS)
+	else if (m->servers < SITES_WANTED)
 		until += storable ? DISKS_WITHIN : SERVERS_WITHIN;
 	else
 		return false;

@@ -48,14 +48,13 @@ static struct catalog *any_catalog(struct cluster *c)
 /* First block on the server that does not belong there by that map; false: none. */
 static bool stray_block(const struct node *n, const struct map *m, const struct msg_r_inode *i, uint64_t *block)
 {
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
+	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
 	struct store_block at;
 
 	for (*block = 0; store_next_block(n->store, i->ino, *block, block, &at); ++*block) {
-		server_id_t id[REPLICAS];
+		server_id_t id[SLOTS];
 
-		if (map_place(m, site, i->ino, *block, id) < 0 ||
-		    (id[0] != n->id && id[1] != n->id && id[2] != n->id))
+		if (map_place(m, site, i->ino, *block, id) < 0 || slot_of_server(id, n->id) == SLOTS)
 			return true;
 		if (*block == BLOCK_ATTR)
 			break;

@@ -31,27 +31,29 @@ static struct node *ready_leader(struct cluster *c)
 /* --- what is true --- */
 
 struct replicas {
-	struct node *at[REPLICAS];
-	struct version version[REPLICAS];
+	unsigned n; /* at least three: the first stands in for an empty slot */
+	struct node *at[SLOTS];
+	struct version version[SLOTS];
 	struct version second; /* the newest that two of them have; none if that has no data */
 };
 
 static bool find(struct cluster *c, struct catalog *catalog, unsigned file, unsigned i, struct replicas *r)
 {
 	const uint64_t ino = c->hist.file[file].ino, block = i == HEALTH_BLOCKS - 1 ? BLOCK_ATTR : i;
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 	struct catalog_inode f;
-	uint32_t pages[REPLICAS];
+	uint32_t pages[SLOTS];
 	struct map *m;
 	int rc;
 
 	if (!catalog_inode(catalog, ino, &f) || catalog_map_get(catalog, f.fields.map, &m) < 0)
 		return false;
-	rc = map_place(m, (uint16_t[]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
+	rc = map_place(m, (uint16_t[SLOTS]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
 	map_free(m);
 	if (rc < 0)
 		return false;
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	r->n = id[SITES_WANTED] ? SLOTS : SITES_WANTED;
+	for (unsigned k = 0; k < r->n; k++) {
 		struct store_block b = {0};
 
 		r->at[k] = cluster_find(c, id[k] ? id[k] : id[0]);
@@ -61,11 +63,11 @@ static bool find(struct cluster *c, struct catalog *catalog, unsigned file, unsi
 		pages[k] = b.pages;
 	}
 	r->second = VERSION_NONE;
-	for (unsigned k = 0; k < REPLICAS; k++) {
-		const unsigned a = (k + 1) % REPLICAS, b = (k + 2) % REPLICAS;
-		const bool shared = version_cmp(r->version[a], r->version[k]) >= 0 ||
-		                    version_cmp(r->version[b], r->version[k]) >= 0;
+	for (unsigned k = 0; k < r->n; k++) {
+		bool shared = false;
 
+		for (unsigned other = 0; other < r->n; other++)
+			shared |= other != k && version_cmp(r->version[other], r->version[k]) >= 0;
 		if (shared && pages[k] > 0 && version_cmp(r->version[k], r->second) > 0)
 			r->second = r->version[k];
 	}
@@ -110,7 +112,7 @@ static void check_block(const struct node *leader, const struct replicas *r, str
 	struct cluster *c = leader->c;
 	const struct version due = version_cmp(then, r->second) < 0 ? then : r->second;
 
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < r->n; k++) {
 		const struct node *n = r->at[k];
 		const bool lacks = version_cmp(r->version[k], due) < 0;
 
@@ -121,7 +123,7 @@ static void check_block(const struct node *leader, const struct replicas *r, str
 		if (!blank_only && (!works(c, n) || lacks))
 			world_fail(&c->w, "health: healthy, but server %u %s", n->id,
 			           lacks ? "lacks what the other replicas have" : "does not work");
-		if (!blank_only && c->shape.sites > 2 && n->site == r->at[(k + 1) % REPLICAS]->site)
+		if (!blank_only && c->shape.sites > 2 && n->site == r->at[(k + 1) % r->n]->site)
 			world_fail(&c->w, "health: healthy, but a block has two replicas in site %u", n->site);
 	}
 }

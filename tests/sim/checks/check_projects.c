@@ -156,7 +156,7 @@ static bool file_settled(struct cluster *c, struct catalog *catalog, const struc
 	const uint64_t allowed = map_project_sites(catalog_map(catalog), file_project(f->ino));
 	struct catalog_inode i = {0};
 	const bool exists = catalog_inode(catalog, f->ino, &i);
-	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 	unsigned sites = 0;
 
 	for (unsigned s = 1; s <= c->shape.sites; s++) {
@@ -245,9 +245,9 @@ static bool held_with_surplus(struct cluster *c, uint64_t ino)
 
 	if (!catalog || !catalog_inode(catalog, ino, &i) || !i.holder)
 		return false;
-	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < SLOTS; k++) {
 		const uint64_t due = slots_count(slots_in_site(site, site[k])) * i.fields.pages;
 
 		if (site[k] && count_pages(c, ino, site[k]).all > due)

@@ -38,22 +38,22 @@ static uint64_t block_number(unsigned i)
 	return i == BLOCKS - 1 ? BLOCK_ATTR : i;
 }
 
-static bool find_replicas(struct cluster *c, unsigned file, uint64_t block, struct node *out[REPLICAS])
+static bool find_replicas(struct cluster *c, unsigned file, uint64_t block, struct node *out[SLOTS])
 {
 	struct catalog *now = newest(c);
 	uint64_t ino = c->hist.file[file].ino;
 	struct catalog_inode f;
 	struct map *m = NULL;
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 	int rc;
 
 	if (!now || !catalog_inode(now, ino, &f) || catalog_map_get(now, f.fields.map, &m) < 0)
 		return false;
-	rc = map_place(m, (uint16_t[]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
+	rc = map_place(m, (uint16_t[SLOTS]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
 	map_free(m);
 	if (rc < 0)
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		out[i] = cluster_find(c, id[i] ? id[i] : id[0]); /* the first stands in for an empty slot */
 		if (!out[i] || !out[i]->serving)
 			return false;
@@ -70,17 +70,17 @@ static struct version version_at(const struct node *n, uint64_t ino, uint64_t bl
 
 static bool block_settled(struct cluster *c, unsigned file, uint64_t block, char *out, size_t size)
 {
-	struct node *n[REPLICAS];
+	struct node *n[SLOTS];
 	uint64_t ino = c->hist.file[file].ino;
-	struct version v[REPLICAS];
+	struct version v[SLOTS];
 
 	if (!find_replicas(c, file, block, n)) {
 		snprintf(out, size, "file %u block %" PRIu64 ": a server is not up", file, block);
 		return false;
 	}
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < SLOTS; i++)
 		v[i] = version_at(n[i], ino, block);
-	if (version_eq(v[0], v[1]) && version_eq(v[0], v[2]))
+	if (version_eq(v[0], v[1]) && version_eq(v[0], v[2]) && version_eq(v[0], v[3]))
 		return true;
 	snprintf(out, size, "file %u (%" PRIu64 ") block %" PRIu64 ": server %u has (%" PRIu64 ",%" PRIu64
 	         "), %u (%" PRIu64 ",%" PRIu64 "), %u (%" PRIu64 ",%" PRIu64 ")", file, ino, block,
@@ -165,28 +165,37 @@ static bool same_bytes(const struct store_read *a, const struct store_read *b)
 	return a->present_pages == 0 || memcmp(a->sums, b->sums, 8 * a->present_pages) == 0;
 }
 
+static bool all_done(const struct block_read *r, unsigned n)
+{
+	while (n > 0 && r[n - 1].done)
+		n--;
+	return n == 0;
+}
+
 static void check_block(struct cluster *c, unsigned file, uint64_t block, uint64_t epoch)
 {
-	static struct block_read r[REPLICAS];
-	struct node *n[REPLICAS];
+	static struct block_read r[SLOTS];
+	struct node *n[SLOTS];
 	uint64_t ino = c->hist.file[file].ino;
 	nsec_t until = c->w.now + 5 * NSEC_SEC;
 
 	if (!find_replicas(c, file, block, n))
 		return;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	const unsigned slots = n[SITES_WANTED] != n[0] ? SLOTS : SITES_WANTED;
+
+	for (unsigned i = 0; i < slots; i++)
 		start_read(&r[i], n[i], ino, block, epoch);
-	while (!(r[0].done && r[1].done && r[2].done) && c->w.now < until && !c->w.failed)
+	while (!all_done(r, slots) && c->w.now < until && !c->w.failed)
 		world_run(&c->w, c->w.now + NSEC_MSEC);
 	if (c->w.failed)
 		return;
-	CHECK(r[0].done && r[1].done && r[2].done);
-	for (unsigned i = 0; i < REPLICAS && epoch; i++)
+	CHECK(all_done(r, slots));
+	for (unsigned i = 0; i < slots && epoch; i++)
 		if (r[i].r.result == -ENODATA && !version_eq(version_at(n[i], ino, block), VERSION_NONE))
 			world_fail(&c->w,
 			           "P13: file %u block %" PRIu64 ": server %u lacks pages of epoch %" PRIu64,
 			           file, block, n[i]->id, epoch);
-	for (unsigned i = 1; i < REPLICAS && !r[0].r.result; i++) {
+	for (unsigned i = 1; i < slots && !r[0].r.result; i++) {
 		if (r[i].r.result == 0 && version_eq(r[i].r.at.version, r[0].r.at.version) &&
 		    !same_bytes(&r[0].r, &r[i].r))
 			world_fail(&c->w, "P3: file %u block %" PRIu64 ": servers %u and %u hold different"
@@ -194,7 +203,7 @@ static void check_block(struct cluster *c, unsigned file, uint64_t block, uint64
 			           block, n[0]->id, n[i]->id, r[0].r.at.version.epoch, r[0].r.at.version.n,
 			           epoch);
 	}
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < slots; i++)
 		end_read(&r[i]);
 }
 
@@ -237,12 +246,12 @@ static void check_pages(struct cluster *c, unsigned file)
 	uint64_t ino = c->hist.file[file].ino, stored = 0;
 
 	for (unsigned b = 0; b < BLOCKS - 1; b++) {
-		struct node *n[REPLICAS];
+		struct node *n[SLOTS];
 		struct store_block at, newest = {0};
 
 		if (!find_replicas(c, file, b, n))
 			return;
-		for (unsigned i = 0; i < REPLICAS; i++) /* one may have just moved, and be empty */
+		for (unsigned i = 0; i < SLOTS; i++) /* one may have just moved, and be empty */
 			if (store_get_block(n[i]->store, ino, b, &at) &&
 			    version_cmp(at.version, newest.version) > 0)
 				newest = at;

@@ -184,14 +184,15 @@ static bool bears_fault(const struct guests *g, struct catalog *catalog)
 	const struct map_safety safety = map_safety(catalog_map(catalog));
 
 	return safety.copies > 1u + g->rot &&
-	       (safety.sites == REPLICAS || catalog_level(catalog) >= LEVEL_QUORUMS);
+	       (safety.sites == SITES_WANTED || catalog_level(catalog) >= LEVEL_QUORUMS);
 }
 
 /* With one copy left a writer must not die, and its replica must not be on its way to another site. */
 static bool bears_two_faults(const struct cluster *c, struct catalog *catalog)
 {
-	return catalog_level(catalog) >= LEVEL_ONE_COPY && map_safety(catalog_map(catalog)).sites == REPLICAS &&
-	       (c->shape.sites == REPLICAS || !c->shape.follow_writer);
+	return catalog_level(catalog) >= LEVEL_ONE_COPY &&
+	       map_safety(catalog_map(catalog)).sites == SITES_WANTED &&
+	       (c->shape.sites == SITES_WANTED || !c->shape.follow_writer);
 }
 
 /* A file whose writer died earlier, and that nobody has opened since, would need --accept-loss after two. */

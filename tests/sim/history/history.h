@@ -2,7 +2,7 @@
  * that the checkers of contents see. */
 #pragma once
 
-#include "common/base/base.h"
+#include "common/base/types.h"
 #include "tests/sim/history/check_names.h"
 
 struct world;
@@ -43,7 +43,7 @@ struct hist_file {
 	uint64_t ino;                /* 0: not made yet */
 	uint32_t unit_bytes;         /* what writes are multiples of: a page or a chunk */
 	bool append;                 /* one write per chunk, each where the file ended */
-	uint16_t site[3];            /* where it lives */
+	uint16_t site[SLOTS];        /* where it lives */
 	bool gone;                   /* unlinked */
 	bool guessed;                /* a restore has reported its size as a guess */
 	uint64_t *first;             /* of a clone: the value of each unit at first; else NULL */

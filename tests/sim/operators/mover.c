@@ -70,7 +70,7 @@ static void move_one(struct cluster *c)
 
 	if (file >= c->hist.files || !mover_look(c))
 		return;
-	from = c->hist.file[file].site[draw(c, REPLICAS)];
+	from = c->hist.file[file].site[draw(c, SITES_WANTED)];
 	if (from != to)
 		mover_ask(c, file, from, to);
 }

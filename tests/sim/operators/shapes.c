@@ -38,7 +38,7 @@ void shapes_draw(struct shape *s, const struct run_options *o)
 	s->moves = s->cores[2] || random_chance(&r, 500);
 	s->added = false;
 	s->rebalance_after = NSEC_SEC;
-	s->upgrade = servers_of(s) >= REPLICAS && !o->hostile && (o->upgrade || random_chance(&r, 100));
+	s->upgrade = servers_of(s) >= SITES_WANTED && !o->hostile && (o->upgrade || random_chance(&r, 100));
 	s->old_programs = s->upgrade;
 	if (!o->until)
 		s->faults_for = MAX(s->faults_for, (s->upgrade ? 9 : 5) * NSEC_SEC);
@@ -129,11 +129,11 @@ void shapes_change(struct cluster *c)
 static struct map_safety block_safety(struct cluster *c, const struct catalog_layout *file, uint64_t ino)
 {
 	struct map_safety n = {0};
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 
 	if (map_place(file->map, file->site, ino, BLOCK_ATTR, id) < 0)
 		return n;
-	for (unsigned k = 0; k < REPLICAS && id[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && id[k]; k++) {
 		const unsigned site = cluster_find(c, id[k])->site, machines = c->shape.machines[site - 1];
 		bool new_site = true, new_machine = true;
 

@@ -839,11 +839,11 @@ server_id_t stage_replica(struct cluster *c, uint32_t file, uint64_t block, unsi
 {
 	const struct hist_file *f = &c->hist.file[file];
 	const struct map *m = vol_map(cluster_find(c, cluster_access_id(1))->volume);
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 	int rc = map_place(m, f->site, f->ino, block, id);
 
 	CHECK(rc == 0);
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < SLOTS; i++) {
 		if (f->site[i] == site)
 			return id[i];
 	}

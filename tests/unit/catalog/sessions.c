@@ -539,14 +539,14 @@ Test(catalog_sessions, a_new_disk_wants_its_files)
 {
 	uint64_t idle = make(w.a, FILE_ROOT, "idle", S_IFREG), held, later;
 	struct msg_r_inode fields = inode_of(idle).fields;
-	const uint16_t site[REPLICAS] = {fields.site0, fields.site1, fields.site2};
+	const uint16_t site[SLOTS] = {fields.site0, fields.site1, fields.site2};
 	uint8_t want = 0;
 
 	held = make(w.a, FILE_ROOT, "held", S_IFREG);
 	cr_assert_eq(lease(w.a, held, LEASE_EXCLUSIVE), STATUS_OK);
 	cr_assert_not(to_repair(idle));
 	cr_assert_eq(register_disk(1, 8, 2001, 1, 0), STATUS_OK);
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		want |= (uint8_t)((site[k] == server(1).site) << k);
 	cr_assert_neq(want, 0);
 	later = make(w.a, FILE_ROOT, "later", S_IFREG);

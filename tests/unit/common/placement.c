@@ -54,13 +54,13 @@ static uint64_t reference(const struct map *m, uint16_t site, unsigned n, uint64
 	return chosen;
 }
 
-static void compare(const struct map *m, const uint16_t sites[REPLICAS], uint64_t block)
+static void compare(const struct map *m, const uint16_t sites[SLOTS], uint64_t block)
 {
 	uint64_t placed = 0, wanted = 0;
-	server_id_t out[REPLICAS];
+	server_id_t out[SLOTS];
 
 	cr_assert_eq(map_place(m, sites, FILE_ID, block, out), 0);
-	for (unsigned k = 0; k < REPLICAS && sites[k]; k++) {
+	for (unsigned k = 0; k < SLOTS && sites[k]; k++) {
 		placed |= (uint64_t)1 << (map_find_server(m, out[k]) - m->server);
 		wanted |= reference(m, sites[k], slots_count(slots_in_site(sites, sites[k])), block);
 	}
@@ -71,7 +71,7 @@ static void compare(const struct map *m, const uint16_t sites[REPLICAS], uint64_
 
 Test(placement, is_that_of_the_reference)
 {
-	const uint16_t shapes[][REPLICAS] = {{1, 2, 3}, {1, 2, 1}, {2, 2, 2}};
+	const uint16_t shapes[][SLOTS] = {{1, 2, 3}, {1, 2, 1}, {2, 2, 2}};
 	const uint32_t weights[] = {1, 900, 901, 3600, UINT32_MAX};
 
 	for (unsigned servers = 9; servers <= 63; servers += 9) {
@@ -127,7 +127,7 @@ Test(placement, breaks_ties_as_the_reference)
 		ties += all[i].cost == all[i - 1].cost;
 		m->server[0].id = MIN(all[i - 1].id, all[i].id);
 		m->server[1].id = MAX(all[i - 1].id, all[i].id);
-		compare(m, (uint16_t[REPLICAS]){1}, 5);
+		compare(m, (uint16_t[SLOTS]){1}, 5);
 	}
 	cr_assert_gt(ties, 100);
 	map_free(m);

@@ -195,12 +195,12 @@ Test(session_calls, wait_until_there_is_a_session)
 	cr_assert_eq(count(MSG_TYPE_op_unlink), 1);
 }
 
-#define SLOTS (SESSION_SLOTS - SESSION_SLOTS_KEPT)
+#define CALL_SLOTS (SESSION_SLOTS - SESSION_SLOTS_KEPT)
 
 /* Past 224 changes under way the next ones wait, in order. Queries go past them, and what gives back. */
 Test(session_calls, wait_for_a_free_slot)
 {
-	static struct call calls[SLOTS + 2];
+	static struct call calls[CALL_SLOTS + 2];
 	struct msg release = {.type = MSG_TYPE_op_release, .op_release.ino = 7};
 	struct call q = {0}, back = {.c.done = on_done};
 	struct session_stats stats;
@@ -209,7 +209,7 @@ Test(session_calls, wait_for_a_free_slot)
 	open_session(5);
 	for (unsigned i = 0; i < ARRAY_LEN(calls); i++)
 		change(&calls[i], "f");
-	cr_assert_eq(count(MSG_TYPE_op_unlink), SLOTS);
+	cr_assert_eq(count(MSG_TYPE_op_unlink), CALL_SLOTS);
 	session_get_stats(w.s, &stats);
 	cr_assert_eq(stats.waiting, 2);
 
@@ -229,15 +229,15 @@ Test(session_calls, wait_for_a_free_slot)
 	cr_assert_eq(m->op_unlink.slot, 17);
 	cr_assert_eq(m->op_unlink.seq, 2);
 	answer_call(m, STATUS_OK);
-	cr_assert_eq(calls[SLOTS].done, 1);
-	cr_assert_eq(calls[SLOTS + 1].done, 0);
-	cr_assert_eq(count(MSG_TYPE_op_unlink), SLOTS + 2);
+	cr_assert_eq(calls[CALL_SLOTS].done, 1);
+	cr_assert_eq(calls[CALL_SLOTS + 1].done, 0);
+	cr_assert_eq(count(MSG_TYPE_op_unlink), CALL_SLOTS + 2);
 }
 
 /* There may be thousands after a session that ended, and who does something else must not wait for them. */
 Test(session_calls, reclaims_leave_room_for_others)
 {
-	static struct call calls[3 * SLOTS];
+	static struct call calls[3 * CALL_SLOTS];
 	struct msg reclaim = {.type = MSG_TYPE_op_reclaim};
 	struct call other = {0};
 

@@ -138,7 +138,7 @@ Test(stale, equals_a_plain_array)
 	for (unsigned step = 0; step < 20000; step++) {
 		unsigned first = (unsigned)random_below(&r, BLOCKS);
 		unsigned last = first + (unsigned)random_below(&r, BLOCKS - first);
-		unsigned replica = (unsigned)random_below(&r, REPLICAS);
+		unsigned replica = (unsigned)random_below(&r, SITES_WANTED);
 		uint8_t bit = (uint8_t)(1u << replica);
 		bool clash = false;
 

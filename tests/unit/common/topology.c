@@ -32,15 +32,15 @@ static struct map *make(unsigned sites, unsigned each)
 Test(placement, gives_three_sites_home_first)
 {
 	struct map *m = make(5, 2);
-	uint16_t sites[REPLICAS];
-	server_id_t at[REPLICAS];
+	uint16_t sites[SLOTS];
+	server_id_t at[SLOTS];
 
 	for (uint64_t file = 1; file < 500; file++) {
 		cr_assert_eq(map_choose_sites(m, file, 4, sites), 0);
 		cr_assert_eq(sites[0], 4);
 		cr_assert(sites[1] != 4 && sites[2] != 4 && sites[1] != sites[2]);
 		cr_assert_eq(map_place(m, sites, file, 9, at), 0);
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SITES_WANTED; i++)
 			cr_assert_eq(at[i] / 10, sites[i], "replica i lives in site i");
 	}
 	map_free(m);
@@ -50,9 +50,9 @@ Test(placement, gives_three_sites_home_first)
 Test(placement, is_balanced)
 {
 	struct map *m = make(3, 2);
-	uint16_t sites[REPLICAS] = {1, 2, 3};
+	uint16_t sites[SLOTS] = {1, 2, 3};
 	unsigned first = 0, n = 20000;
-	server_id_t at[REPLICAS];
+	server_id_t at[SLOTS];
 
 	m->server[0].weight = 300;
 	for (uint64_t block = 0; block < n; block++) {
@@ -67,13 +67,13 @@ Test(placement, is_balanced)
 Test(placement, moves_only_to_a_new_server)
 {
 	struct map *old = make(3, 2), *grown = make(3, 3);
-	uint16_t sites[REPLICAS] = {1, 2, 3};
-	server_id_t a[REPLICAS], b[REPLICAS];
+	uint16_t sites[SLOTS] = {1, 2, 3};
+	server_id_t a[SLOTS], b[SLOTS];
 
 	for (uint64_t block = 0; block < 5000; block++) {
 		cr_assert_eq(map_place(old, sites, 7, block, a), 0);
 		cr_assert_eq(map_place(grown, sites, 7, block, b), 0);
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < SITES_WANTED; i++)
 			cr_assert(a[i] == b[i] || b[i] % 10 == 3);
 	}
 	map_free(old);
@@ -84,8 +84,8 @@ Test(placement, moves_only_to_a_new_server)
 Test(placement, uses_distinct_hosts_when_sites_are_few)
 {
 	struct map *two = make(2, 2), *one = make(1, 3), *small = make(1, 2);
-	uint16_t sites[REPLICAS];
-	server_id_t at[REPLICAS];
+	uint16_t sites[SLOTS];
+	server_id_t at[SLOTS];
 
 	cr_assert_eq(map_choose_sites(two, 5, 2, sites), 0);
 	cr_assert_eq(sites[0], 2);
@@ -107,9 +107,9 @@ Test(placement, uses_distinct_hosts_when_sites_are_few)
 /* Trap A12: two copies in one site do not survive that site. */
 Test(placement, counts_pairs_across_sites)
 {
-	const uint16_t three[] = {1, 2, 3}, two[] = {1, 2, 1}, one[] = {1, 1, 1};
+	const uint16_t three[SLOTS] = {1, 2, 3}, two[SLOTS] = {1, 2, 1}, one[SLOTS] = {1, 1, 1};
 
-	const uint16_t single[] = {1, 0, 0};
+	const uint16_t single[SLOTS] = {1, 0, 0};
 	const slot_sets_t pairs = slot_set(3) | slot_set(5) | slot_set(6);
 	struct map *m = make(3, 3);
 
@@ -140,8 +140,8 @@ Test(quorums, no_block_has_a_quorum_on_one_machine_of_several)
 {
 	for (unsigned machines = 2; machines <= 5; machines++) {
 		struct map *m = make(1, 5);
-		uint16_t sites[REPLICAS];
-		server_id_t at[REPLICAS];
+		uint16_t sites[SLOTS];
+		server_id_t at[SLOTS];
 
 		for (unsigned i = 0; i < m->servers; i++)
 			snprintf(m->server[i].machine, MACHINE_NAME_MAX, "m%u", i % machines);
@@ -151,7 +151,7 @@ Test(quorums, no_block_has_a_quorum_on_one_machine_of_several)
 			for (unsigned machine = 0; machine < machines; machine++) {
 				unsigned slots = 0;
 
-				for (unsigned k = 0; k < REPLICAS; k++)
+				for (unsigned k = 0; k < SITES_WANTED; k++)
 					slots |= (unsigned)((at[k] - 11) % machines == machine) << k;
 				cr_assert_not(slots_contain(slots,
 				                            quorums_usual((struct map_layout){m, sites})));
@@ -166,8 +166,8 @@ Test(quorums, slots_left_foresees_every_block)
 	for (unsigned shape = 0; shape < 4 * 4 * 16; shape++) {
 		const unsigned servers = 1 + shape % 4, machines = 1 + shape / 4 % 4, away = shape / 16;
 		struct map *m = make(1, servers);
-		uint16_t sites[REPLICAS];
-		server_id_t at[REPLICAS];
+		uint16_t sites[SLOTS];
+		server_id_t at[SLOTS];
 		slot_sets_t left;
 
 		for (unsigned i = 0; i < servers; i++)
@@ -178,7 +178,7 @@ Test(quorums, slots_left_foresees_every_block)
 			unsigned slots = 0;
 
 			cr_assert_eq(map_place(m, sites, 5, no, at), 0);
-			for (unsigned k = 0; k < REPLICAS; k++)
+			for (unsigned k = 0; k < SITES_WANTED; k++)
 				slots |= (unsigned)(at[k] && !in_mask(&away, at[k])) << k;
 			cr_assert(left & (slot_subsets(slots) | slot_set(0)), "shape %u", shape);
 		}

@@ -45,13 +45,13 @@ static struct map *map_of(const char *servers)
 static bool doubles_on_first_machine(const struct map *m)
 {
 	for (uint64_t n = 1; n <= 200; n++) {
-		uint16_t sites[REPLICAS];
-		server_id_t server[REPLICAS];
+		uint16_t sites[SLOTS];
+		server_id_t server[SLOTS];
 		unsigned here = 0;
 
 		cr_assert_eq(map_choose_sites(m, n, (uint16_t)(n % 3), sites), 0);
 		cr_assert_eq(map_place(m, sites, n, n, server), 0);
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < SITES_WANTED; k++)
 			here += server[k] && map_same_machine(map_find_server(m, server[k]), &m->server[0]);
 		if (here > 1)
 			return true;

@@ -3,6 +3,7 @@
 
 #include "access-server/nfs/nfs.h"
 #include "access-server/nfs/wire/wire.h"
+#include "common/topology/quorums.h" /* before `server`, which its parameters would shadow */
 
 struct sent {
 	struct nfs_call call;

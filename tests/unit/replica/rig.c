@@ -71,7 +71,7 @@ static struct span answer_files(struct span asked, uint8_t answer[Q_FILES_ANSWER
 		put_u64le(answer, FILE_7 | (uint64_t)Q_FILES_PLACED << Q_FILES_WHAT_SHIFT);
 		put_u64le(answer + 8, rig.map->version);
 		put_u64le(answer + 16, rig.map->version);
-		for (uint16_t i = 0; i < REPLICAS; i++)
+		for (uint16_t i = 0; i < SITES_WANTED; i++)
 			put_u16le(answer + 24 + 2 * i, i + 1);
 	}
 	return (struct span){answer, found ? Q_FILES_ANSWER_BYTES : 0};
@@ -332,8 +332,8 @@ struct map *rig_two_in_a_site(void)
 	struct map *m = map_new(ARRAY_LEN(site));
 
 	m->version = MAP;
-	m->sites = REPLICAS;
-	for (uint16_t i = 0; i < REPLICAS; i++)
+	m->sites = SITES_WANTED;
+	for (uint16_t i = 0; i < SITES_WANTED; i++)
 		m->site[i].id = i + 1;
 	m->servers = ARRAY_LEN(site);
 	for (unsigned i = 0; i < m->servers; i++)

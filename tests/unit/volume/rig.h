@@ -47,7 +47,7 @@ struct world {
 
 	/* --- volume/world.c --- */
 	uint64_t ino;            /* the file that all speak of */
-	uint16_t site[3];        /* of the file */
+	uint16_t site[SLOTS];    /* of the file */
 	unsigned more_servers;   /* in site 1 of the map: 12 and so on */
 	uint64_t epoch;          /* of the next grant */
 	bool recover;            /* in it */

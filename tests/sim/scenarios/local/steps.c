@@ -195,7 +195,7 @@ void rot_logs(struct cluster *c, unsigned site)
 
 /* --- the end --- */
 
-static bool place(struct cluster *c, uint32_t file, uint64_t block, server_id_t id[REPLICAS])
+static bool place(struct cluster *c, uint32_t file, uint64_t block, server_id_t id[SLOTS])
 {
 	struct catalog *catalog = stage_catalog(c);
 	struct catalog_layout layout;
@@ -207,10 +207,10 @@ static bool place(struct cluster *c, uint32_t file, uint64_t block, server_id_t 
 
 server_id_t replica_of(struct cluster *c, uint32_t file, uint64_t block, unsigned site)
 {
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 
 	must(c, place(c, file, block, id), "the leader knows the file");
-	for (unsigned i = 0; i < REPLICAS && id[i]; i++)
+	for (unsigned i = 0; i < SLOTS && id[i]; i++)
 		if (cluster_find(c, id[i])->site == site)
 			return id[i];
 	return 0;
@@ -218,12 +218,12 @@ server_id_t replica_of(struct cluster *c, uint32_t file, uint64_t block, unsigne
 
 static bool block_settled(struct cluster *c, uint32_t file, uint64_t block)
 {
-	struct store_block b[REPLICAS] = {0};
-	server_id_t id[REPLICAS];
+	struct store_block b[SLOTS] = {0};
+	server_id_t id[SLOTS];
 
 	if (!place(c, file, block, id))
 		return false;
-	for (unsigned i = 0; i < REPLICAS && id[i]; i++) {
+	for (unsigned i = 0; i < SLOTS && id[i]; i++) {
 		const struct node *n = cluster_find(c, id[i]);
 
 		if (!n->serving)

@@ -96,7 +96,7 @@ void scenario_stall_page(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		stage_rot(c, replica(c, k), 1, 3);
 	drain(c, replica(c, 2));
 	expect_named(c, "stall-lost-page", "the move of /f1 ");
@@ -130,7 +130,7 @@ void scenario_stall_trash(struct cluster *c)
 	for (struct client **cl = c->client; cl < c->client + c->clients; cl++)
 		if ((*cl)->handle[1] && !(*cl)->dead)
 			stage_expect(c, stage_close(*cl, 1) == 0, "a close");
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < SITES_WANTED; k++)
 		stage_rot(c, replica(c, k), 1, 3);
 	c->hist.file[1].gone = true;
 	stage_expect(c, stage_unlink_file(a, 1) == 0, "it is deleted");

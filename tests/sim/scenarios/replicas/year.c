@@ -269,13 +269,13 @@ static struct node *replica(struct year *y, uint32_t file, uint64_t block, unsig
 {
 	struct catalog *catalog = hint_catalog(unattended_leader(&y->u)->hint);
 	struct catalog_layout layout;
-	server_id_t id[REPLICAS];
+	server_id_t id[SLOTS];
 	struct catalog_inode i;
 	unsigned k = 0;
 
 	CHECK(catalog_inode(catalog, y->u.c->hist.file[file].ino, &i) && catalog_layout(catalog, &i, &layout));
 	CHECK(map_place(layout.map, layout.site, i.fields.ino, block, id) == 0);
-	while (k + 1 < REPLICAS && layout.site[k] != site)
+	while (k + 1 < SITES_WANTED && layout.site[k] != site)
 		k++;
 	return cluster_find(y->u.c, id[k]);
 }

@@ -388,7 +388,7 @@ void scenario_a19_moved(struct cluster *c)
 	if (!leader)
 		return;
 	c->shape.moves = true;
-	for (unsigned k = 1; k < REPLICAS; k++)
+	for (unsigned k = 1; k < SITES_WANTED; k++)
 		stage_expect(c, hint_drain_site(leader->hint, c->hist.file[4].site[k], DRAIN_SAFE) == STATUS_OK,
 		             "drain");
 	node_after(leader);

@@ -280,7 +280,7 @@ void scenario_s10(struct cluster *c)
 	shots_need(c, stage_close(a, 1) == 0 && mover_look(c), "close");
 	d = stage_client(c, c->hist.file[1].site[1]);
 	shots_read(d, shot);
-	for (unsigned slot = 0; slot < REPLICAS; slot++) {
+	for (unsigned slot = 0; slot < SITES_WANTED; slot++) {
 		from = c->hist.file[1].site[slot];
 		to = mover_spare(c, 1);
 		for (unsigned i = 0; i < 30 && mover_look(c) && mover_spare(c, 1) == to; i++) {
