@@ -370,6 +370,7 @@ void vol_peer_up(struct volume *v, server_id_t peer)
 	peer_connected(v, peer);
 	writer_peer_up(v, peer);
 	repair_peer_up(v, peer);
+	quorums_peer_changed(v);
 	vol_step(v);
 }
 
@@ -378,6 +379,7 @@ void vol_peer_down(struct volume *v, server_id_t peer)
 	vol_enter(v);
 	releases_peer_down(v, peer);
 	peer_disconnected(v, peer);
+	quorums_peer_changed(v);
 	vol_step(v);
 }
 

@@ -44,7 +44,7 @@ static const struct wait_name names[WAIT_REASONS] = {
 	                 CHECK_CORES},
 	[WAIT_RELEASE] = {"release", SERVER_HINT, "the leader to confirm the release of the lease",
 	                  CHECK_LEADER},
-	[WAIT_RECOVERY] = {"recovery", SERVER_CORE, "the file's recovery, which needs two replicas of a block",
+	[WAIT_RECOVERY] = {"recovery", SERVER_CORE, "the file's recovery, which needs more replicas of a block",
 	                   "start these core servers; if their disks are lost: distcloud file recover"},
 	[WAIT_HOLDER] = {"holder", SERVER_ACCESS, "size or data of a file that another access server writes",
 	                 "check that access server; the leader is asked instead if it stays silent"},

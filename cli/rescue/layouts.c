@@ -87,6 +87,7 @@ static void add_layout(struct whereabouts *w, const struct map *m, const uint16_
 	server_id_t server[SLOTS];
 
 	memcpy(l.site, site, sizeof(l.site));
+	site = map_slots(m, l.site);
 	for (unsigned i = 0; i < w->layouts; i++)
 		if (w->layout[i].map == m && memcmp(w->layout[i].site, site, sizeof(l.site)) == 0)
 			return;
@@ -144,10 +145,10 @@ static uint64_t take_placement(struct plan *p)
 	return by_note ? p->note.map : i->map;
 }
 
-/* In a cluster of three core servers at most, each has every block. */
+/* In a cluster of three core servers at most, or of four with four copies, each has every block. */
 static void place_by_map_alone(struct whereabouts *w, const struct map *m)
 {
-	for (unsigned i = 0; m->servers <= SITES_WANTED && i < m->servers; i++)
+	for (unsigned i = 0; m->servers == map_safety(m).copies && i < m->servers; i++)
 		w->site[i] = m->server[i].site;
 }
 
@@ -199,7 +200,7 @@ static bool may_be_alone(const struct seeing *s, const struct layout *l)
 
 	if (!r->all_current || !r->latest)
 		return true;
-	if (sites_count(l->site) != 2 || !catalog_policy(r->latest).go_on)
+	if (sites_count(l->site) != 2 || (!catalog_policy(r->latest).go_on && !slots_are_four(l->site)))
 		return false;
 	for (const struct map_server *m = l->map->server; m < l->map->server + l->map->servers; m++)
 		if (slots_in_site(l->site, m->site) && is_unseen(s, m->id) && !tenure_is_listed(r, m->id))
@@ -211,7 +212,8 @@ static slot_sets_t quorums_of(const struct seeing *s, const struct layout *l)
 {
 	const struct msg_r_inode *i = &s->p->latest.fields;
 	const uint16_t listed[SLOTS] = {i->site0, i->site1, i->site2};
-	const bool as_listed = memcmp(listed, l->site, sizeof(listed)) == 0;
+	const bool as_listed = memcmp(listed, l->site, sizeof(uint16_t[SITES_WANTED])) == 0 &&
+	                       !(s->p->latest.quorums & ~slot_subsets(slots_used(l->site)));
 	/* A file that has just got its third site may have its last writes only where it came from. */
 	const bool small = !sites_distinct(l->site) || (listed[0] && !sites_distinct(listed));
 
@@ -288,6 +290,7 @@ enum belonging layouts_place(struct rescue *r, const struct plan *p, const struc
 
 		if (h->recorded && (uint32_t)h->rec.map != own.map->version)
 			own.map = sources_map(r, (uint32_t)h->rec.map);
+		(void)map_slots(own.map, own.site);
 		return slots_in_site(w->site, h->tenure->site) && own.map &&
 		                       (own.map == w->layout->map || places(&own, p, h, block))
 		               ? BELONGS

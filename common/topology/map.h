@@ -4,6 +4,7 @@
  * of a block lives in the inode's replica site i, on the core server with the lowest rendezvous
  * cost for (file, block) there. A site that has several replicas takes its best servers, on as many
  * machines as it has. With fewer than three core servers the last replica sites are 0: those slots are empty.
+ * The inode stores three sites. That of a fourth replica follows from them and the map: map_slots().
  * Rendezvous hashing: Thaler & Ravishankar 1998; weights: -ln(h) / w, Schindelhauer & Schomaker 2005. */
 #pragma once
 
@@ -47,6 +48,7 @@ struct map {
 	unsigned sites;
 	unsigned servers;  /* core servers, ascending by id */
 	unsigned rules;    /* ascending by project; one without a rule may use all sites */
+	bool four_copies;  /* as the operator has set it; map_has_four_copies() tells if it takes effect */
 	struct map_rule *rule;
 	struct map_site site[SITES_MAX];
 	struct map_server server[];
@@ -76,6 +78,13 @@ bool prefix_decode(const uint8_t bytes[18], struct prefix *out); /* false: it is
 bool prefix_holds(const struct prefix *p, uint8_t family, const uint8_t addr[16]);
 /* Site whose longest prefix holds `addr` (text, with or without a port); 0 if none. */
 uint16_t map_site_of(const struct map_site *sites, unsigned n, const char *addr);
+
+/* Sets the site of the fourth slot, or empties it, and returns `sites`. `m` has to be the map that places the
+ * blocks, and not the newest one (trap F5). NULL: it is not known yet. The functions that take sites expect
+ * them completed like this, and those that give sites have done it. */
+const uint16_t *map_slots(const struct map *m, uint16_t sites[SLOTS]);
+/* The same for the fields of an inode. The array lasts until the end of the enclosing block. */
+#define INODE_SLOTS(m, i) map_slots(m, (uint16_t[SLOTS]){(i)->site0, (i)->site1, (i)->site2})
 
 /* Chooses the replica sites of a new file: home first when it has core servers, then weighted
  * rendezvous over the other sites, among those that its project may use. -ENOSPC when these have no core
@@ -116,11 +125,13 @@ static inline bool placement_later(uint64_t id, uint64_t next)
 
 /* --- shape.c: what a map offers --- */
 
-/* On how many sites, machines and disks a block of a new file lies: three at most. */
+/* On how many sites, machines and disks a block of a new file lies. */
 struct map_safety {
 	unsigned sites, machines, copies;
 };
 
+/* True if four copies are set, exactly two sites have core servers, and each has at least two. */
+bool map_has_four_copies(const struct map *m);
 struct map_safety map_safety(const struct map *m);
 struct map_safety map_safety_in(const struct map *m, uint64_t sites); /* if only these sites are used */
 unsigned map_site_servers(const struct map *m, uint16_t site);

@@ -1,20 +1,23 @@
 /* Encoded map: u64 version, u16 sites, u16 servers; per site u16 id, u8 name length, name, u8
  * prefixes, each u8 family, u8 bits, 16 bytes; per server u32 id, u16 site, u32 weight, u8 address
- * length, address. If any server has a machine, or there are rules, each server's machine follows: u8 length,
- * name. Then each rule: u16 project, u64 sites. */
+ * length, address. If any server has a machine, or more is to come, each server's machine follows: u8 length,
+ * name. From LEVEL_FOUR_COPIES on, a map with flags then has u16 0, which is no project, and u64 flags. Then
+ * each rule: u16 project, u64 sites. */
 #include "common/topology/map.h"
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 
 #define RULE_BYTES 10
+#define FLAGS_BYTES 10
+#define FLAG_FOUR_COPIES 1
 
 static bool has_machines(const struct map *m)
 {
 	for (unsigned i = 0; i < m->servers; i++)
 		if (m->server[i].machine[0])
 			return true;
-	return m->rules > 0;
+	return m->rules > 0 || m->four_copies;
 }
 
 size_t map_encoded_bytes(const struct map *m)
@@ -25,6 +28,7 @@ size_t map_encoded_bytes(const struct map *m)
 		bytes += 4 + strlen(m->site[i].name) + m->site[i].prefixes * (size_t)18;
 	for (unsigned i = 0; i < m->servers; i++)
 		bytes += 11 + strlen(m->server[i].addr) + strlen(m->server[i].machine);
+	bytes += m->four_copies ? FLAGS_BYTES : 0;
 	return bytes + (has_machines(m) ? m->servers : 0) + m->rules * (size_t)RULE_BYTES;
 }
 
@@ -68,6 +72,11 @@ void map_encode(const struct map *m, uint8_t *p)
 		return;
 	for (unsigned i = 0; i < m->servers; i++)
 		p = put_text(p, m->server[i].machine);
+	if (m->four_copies) {
+		put_u16le(p, 0);
+		put_u64le(p + 2, FLAG_FOUR_COPIES);
+		p += FLAGS_BYTES;
+	}
 	for (unsigned i = 0; i < m->rules; i++, p += RULE_BYTES) {
 		put_u16le(p, m->rule[i].project);
 		put_u64le(p + 2, m->rule[i].sites);
@@ -122,6 +131,15 @@ static void take_server(struct cursor *c, struct map *m, unsigned i)
 		c->bad = true;
 }
 
+static void take_flags(struct cursor *c, struct map *m)
+{
+	if (c->bad || c->left < FLAGS_BYTES || get_u16le(c->p) != 0)
+		return;
+	(void)cursor_u16(c);
+	m->four_copies = cursor_u64(c) == FLAG_FOUR_COPIES;
+	c->bad = !m->four_copies;
+}
+
 static void take_rules(struct cursor *c, struct map *m)
 {
 	m->rules = (unsigned)MIN(c->left / RULE_BYTES, (size_t)PROJECT_NUMBER_MAX);
@@ -138,6 +156,7 @@ static void take_machines(struct cursor *c, struct map *m)
 {
 	for (unsigned i = 0; i < m->servers && !c->bad; i++)
 		take_text(c, m->server[i].machine, sizeof(m->server[i].machine));
+	take_flags(c, m);
 	take_rules(c, m);
 	if (!has_machines(m))
 		c->bad = true;

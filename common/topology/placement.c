@@ -140,7 +140,13 @@ static bool same_sites(const uint16_t a[SLOTS], const uint16_t b[SLOTS])
 	return true;
 }
 
-void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS], uint16_t out[SLOTS])
+const uint16_t *map_slots(const struct map *m, uint16_t sites[SLOTS])
+{
+	sites[SITES_WANTED] = m && map_has_four_copies(m) ? sites_fourth(sites) : 0;
+	return sites;
+}
+
+static void fit_stored(const struct map *m, file_id_t file, const uint16_t now[SLOTS], uint16_t out[SLOTS])
 {
 	unsigned n = 0;
 
@@ -155,6 +161,16 @@ void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS
 		n++;
 	if (same_sites(now, out))
 		memcpy(out, now, sizeof(uint16_t[SLOTS]));
+}
+
+/* The holder and the catalog must come to the same result, so only the stored sites count. */
+void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS], uint16_t out[SLOTS])
+{
+	uint16_t stored[SLOTS] = {0};
+
+	memcpy(stored, now, sizeof(uint16_t[SITES_WANTED]));
+	fit_stored(m, file, stored, out);
+	(void)map_slots(m, out);
 }
 
 int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[SLOTS])

@@ -12,6 +12,27 @@ unsigned sites_count(const uint16_t sites[SLOTS])
 	return n;
 }
 
+uint16_t sites_fourth(const uint16_t sites[SLOTS])
+{
+	for (unsigned k = 0; k < SITES_WANTED; k++) {
+		const uint16_t other = sites[(k + 1) % SITES_WANTED];
+
+		if (other && other != sites[k] && other == sites[(k + 2) % SITES_WANTED])
+			return sites[k];
+	}
+	return 0;
+}
+
+static slot_sets_t any_of(unsigned slots, unsigned n)
+{
+	slot_sets_t family = n == 0 ? slot_set(0) : 0;
+
+	FOR_EACH_SLOT_SET(part, slot_subsets(slots))
+		if (slots_count(part) == MIN(n, slots_count(slots)))
+			family |= slot_set(part);
+	return family;
+}
+
 slot_sets_t quorums_usual(struct map_layout l)
 {
 	const unsigned used = slots_used(l.site);
@@ -21,6 +42,8 @@ slot_sets_t quorums_usual(struct map_layout l)
 
 	if (slots_count(used) < SITES_WANTED)
 		return slot_set(used);
+	if (slots_are_four(l.site))
+		return any_of(used, SLOTS - 1);
 	for (unsigned i = 0; i < SITES_WANTED; i++)
 		for (unsigned j = i + 1; j < SITES_WANTED; j++)
 			if (one_site || l.site[i] != l.site[j])
@@ -33,8 +56,9 @@ slot_sets_t quorums_usual(struct map_layout l)
 bool quorums_depend_on(slot_sets_t list, const uint16_t sites[SLOTS], uint16_t site)
 {
 	const unsigned here = slots_in_site(sites, site);
+	const unsigned fourth = (unsigned)(site == sites_fourth(sites)) << SITES_WANTED;
 
-	return site != 0 && here != slots_used(sites) && slots_contain(here, list);
+	return site != 0 && here != slots_used(sites) && slots_contain(here | fourth, list);
 }
 
 /* --- what is left --- */
@@ -60,16 +84,6 @@ static struct machine_count count_machine(const struct absence *a, const struct 
 		n.missing += a->missing(a->ctx, s->id);
 	}
 	return n;
-}
-
-static slot_sets_t any_of(unsigned slots, unsigned n)
-{
-	slot_sets_t family = n == 0 ? slot_set(0) : 0;
-
-	FOR_EACH_SLOT_SET(part, slot_subsets(slots))
-		if (slots_count(part) == MIN(n, slots_count(slots)))
-			family |= slot_set(part);
-	return family;
 }
 
 /* With two machines, placement.c says which slot is on which. */

@@ -90,6 +90,17 @@ static inline unsigned slots_rotation(const uint16_t sites[SLOTS])
 	return sites[SITES_WANTED] ? SLOTS : SITES_WANTED;
 }
 
+static inline bool slots_are_four(const uint16_t sites[SLOTS])
+{
+	return sites[SITES_WANTED] != 0;
+}
+
+/* True if these slots are in more than one site. */
+static inline bool slots_span_sites(const uint16_t sites[SLOTS], unsigned slots)
+{
+	return slots && slots & ~slots_in_site(sites, sites[__builtin_ctz(slots)]);
+}
+
 /* True for three replicas in three sites. */
 static inline bool sites_distinct(const uint16_t sites[SLOTS])
 {
@@ -97,11 +108,14 @@ static inline bool sites_distinct(const uint16_t sites[SLOTS])
 }
 
 unsigned sites_count(const uint16_t sites[SLOTS]); /* different ones */
+/* Where a fourth replica would be: in the one of two sites that has a single stored slot. 0: nowhere. */
+uint16_t sites_fourth(const uint16_t sites[SLOTS]);
 
 /* The list of a file for which none is stored (P1, trap A12): the pairs in different sites. In a single site
- * they are those on different machines, or all if it has one machine. A single copy is its own quorum. */
+ * they are those on different machines, or all if it has one machine. A single copy is its own quorum.
+ * Of four copies any three are needed: with pairs, a recovery would need both replicas of a site. */
 slot_sets_t quorums_usual(struct map_layout l);
-/* True if the file has several sites, and a listed quorum lies within this one. */
+/* True if the file has several sites, and a listed quorum lies within this one. The stored sites suffice. */
 bool quorums_depend_on(slot_sets_t list, const uint16_t sites[SLOTS], uint16_t site);
 
 /* The sets of slots that a block may be left with while the servers are away for which missing() is true.

@@ -38,10 +38,25 @@ static bool is_among(uint64_t sites, uint16_t site)
 	return sites == SITES_ALL || (site >= 1 && site <= SITES_MAX && sites >> (site - 1) & 1);
 }
 
+bool map_has_four_copies(const struct map *m)
+{
+	unsigned sites = 0;
+
+	for (unsigned i = 0; m->four_copies && i < m->sites; i++) {
+		const unsigned servers = map_site_servers(m, m->site[i].id);
+
+		if (servers == 1)
+			return false;
+		sites += servers > 0;
+	}
+	return sites == 2;
+}
+
 struct map_safety map_safety_in(const struct map *m, uint64_t sites)
 {
 	struct map_safety n = {0};
 	const struct map_server *machine[SITES_WANTED];
+	unsigned two_in_each = 0;
 
 	for (unsigned i = 0; i < m->servers && n.copies < SITES_WANTED; i++)
 		n.copies += is_among(sites, m->server[i].site);
@@ -51,7 +66,10 @@ struct map_safety map_safety_in(const struct map *m, uint64_t sites)
 
 		n.sites += machines > 0;
 		n.machines = MIN(n.machines + machines, (unsigned)SITES_WANTED);
+		two_in_each += MIN(machines, 2u);
 	}
+	if (n.sites == 2 && map_has_four_copies(m))
+		return (struct map_safety){.sites = 2, .machines = two_in_each, .copies = SLOTS};
 	return n;
 }
 

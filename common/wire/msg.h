@@ -174,6 +174,7 @@
 	L(op_policy, 147, MSG_OP_POLICY, 26)   /* whether one of two sites may go on alone */ \
 	L(op_side, 148, MSG_OP_SIDE, 26)       /* which one does, while the link between them is cut */ \
 	L(op_compression, 160, MSG_OP_COMPRESSION, 27) /* of file data between sites */ \
+	L(op_copies, 182, MSG_OP_COPIES, 29) /* three or four, for two data sites */ \
 	L(op_policy_time, 181, MSG_OP_POLICY_TIME, 28) /* a time of the policy, such as that of scrubs */ \
 	L(op_rebuild, 184, MSG_OP_REBUILD, 28) /* of the data of a dead disk, without an order */ \
 	L(op_drill, 156, MSG_OP_DRILL, 27)     /* the state of drills, and a report */ \

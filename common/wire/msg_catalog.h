@@ -101,6 +101,7 @@
 #define MSG_OP_QUORUMS(X) OP_FIELDS(X) X(span, files) /* quorum_change.h; r_hold.first: the policy's number */
 #define MSG_OP_MACHINE(X) OP_FIELDS(X) X(span, machine) X(u64, receipt_key)
 #define MSG_OP_COMPRESSION(X) OP_FIELDS(X) X(u8, on)
+#define MSG_OP_COPIES(X) OP_FIELDS(X) X(u8, copies)
 /* version: of the state that this one replaces; MOVED if that is another by now. report: empty for none. */
 #define MSG_OP_DRILL(X) OP_FIELDS(X) X(u64, version) X(span, state) X(span, report)
 #define MSG_OP_NOTIFY(X) OP_FIELDS(X) X(u64, version) X(span, state) /* as in op_drill */

@@ -219,6 +219,11 @@ bool stale_is_plain(const struct stale_map *s)
 	return s->servers_n == 0 && !(stale_masks(s, 0, BLOCK_ATTR) & ~(ONE_BIT | slot_set(0)));
 }
 
+bool stale_needs_fourth(const struct stale_map *s)
+{
+	return stale_masks(s, 0, BLOCK_ATTR) >= slot_set(SLOTS_STORED);
+}
+
 void stale_clear(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
 {
 	uint8_t bit = (uint8_t)(1u << replica);
@@ -307,7 +312,7 @@ static bool take_run(struct stale_map *s, struct stale_run run)
 		stale_add_server(s, (server_id_t)run.first);
 		return true;
 	}
-	if (run.mask == 0 || run.mask >= SLOTS_STORED || run.first > run.last || s->n == STALE_RUNS_MAX ||
+	if (run.mask == 0 || run.mask >= SLOTS_ALL || run.first > run.last || s->n == STALE_RUNS_MAX ||
 	    (s->n > 0 && s->runs[s->n - 1].last >= run.first))
 		return false;
 	insert(s, s->n, run);

@@ -39,13 +39,15 @@ uint8_t stale_get(const struct stale_map *s, uint64_t block);
 MUST_CHECK int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 /* The same, where blocks may have any of the masks in `allowed`. */
 MUST_CHECK int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned i, slot_sets_t allowed);
-/* The same, where all but one replica of a block may be stale. */
+/* The same, where all but one of three replicas may be stale. */
 MUST_CHECK int stale_add_beside(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last); /* of those blocks, and 0 */
 void stale_add_server(struct stale_map *s, server_id_t id);
 bool stale_has_server(const struct stale_map *s, server_id_t id);
 void stale_clear_servers(struct stale_map *s);
 bool stale_is_plain(const struct stale_map *s); /* no servers, one bit a block: all that level 25 knows */
+/* True if it names the fourth slot, or leaves a block no other. Only a file with four copies may have that. */
+bool stale_needs_fourth(const struct stale_map *s);
 void stale_clear(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 /* Joins neighbours of one replica over the smallest gaps, whose blocks become stale as well, until
  * there are at most `max` runs. False: between runs of different replicas nothing can be joined. */

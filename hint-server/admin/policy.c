@@ -39,6 +39,18 @@ enum status hint_set_compression(struct hint *h, bool on)
 	return STATUS_OK;
 }
 
+enum status hint_set_copies(struct hint *h, uint8_t copies)
+{
+	const struct msg op = {.type = MSG_TYPE_op_copies, .op_copies = {.slot = 0xffff, .copies = copies}};
+
+	if (!h->leader->elected || !h->leader->ready)
+		return STATUS_NOT_LEADER;
+	if (catalog_map(h->catalog)->four_copies == (copies == SLOTS))
+		return STATUS_EXISTS;
+	order_propose(h, &op);
+	return STATUS_OK;
+}
+
 enum status hint_set_policy_time(struct hint *h, enum policy_time which, uint32_t seconds)
 {
 	const struct catalog_policy_time now = catalog_policy(h->catalog).time[which];

@@ -70,6 +70,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_machine,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
 	OP(op_policy,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_compression, r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_copies,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_policy_time, r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_side,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_accept,      r_status,  NO_SLOT, NULL,       NULL,         touch_accept, NULL) \

@@ -10,7 +10,7 @@ static void check(const struct stale_map *s)
 
 	while (stale_next(s, from, &r)) {
 		CHECK(r.first >= from && r.last >= r.first);
-		CHECK(r.mask > 0 && r.mask < SLOTS_STORED);
+		CHECK(r.mask > 0 && r.mask < SLOTS_ALL);
 		CHECK(stale_get(s, r.first) == r.mask && stale_get(s, r.last) == r.mask);
 		if (r.last == UINT64_MAX)
 			return;

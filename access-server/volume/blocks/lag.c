@@ -1,6 +1,7 @@
 /* Replicas that are out of sync (traps A5, A8): single blocks by a bit in the stale map, whole servers by a
  * list. Both count for nothing until repair/ has resynced them. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/topology/stale_servers.h"
 
 #define PLACED_MORE 64 /* stale blocks that lag_masks() examines, beyond those that two proofs can leave */
 
@@ -148,8 +149,33 @@ static void unsynced_to_stale(struct file *f)
 			if (f->blocks.site[i] == s->site && !mark_unsynced(f, 0, BLOCK_ATTR, i))
 				f->blocks.unclean = true;
 	}
-	if (named && f->blocks.unsynced_n && !leaves_replica(f))
+	if (named && f->blocks.unsynced_n && !stale_drop_implied(&f->blocks.stale, file_layout(f), f->ino))
 		f->blocks.unclean = true;
+}
+
+static bool is_server(const void *id, server_id_t other)
+{
+	return *(const server_id_t *)id == other;
+}
+
+void lag_do_without(struct file *f, server_id_t s)
+{
+	struct stale_map rest;
+
+	if (f->blocks.unclean || lag_unsynced(f, s) ||
+	    __builtin_popcount(slots_left(file_layout(f), is_server, &s)) == 1)
+		return;
+	stale_copy(&rest, &f->blocks.stale);
+	for (unsigned k = 0; k < f->blocks.unsynced_n; k++)
+		stale_add_server(&rest, f->blocks.unsynced[k]);
+	stale_add_server(&rest, s);
+	if (stale_drop_implied(&rest, file_layout(f), f->ino)) {
+		rest.servers_n = f->blocks.stale.servers_n;
+		lag_keep(f, &rest);
+		lag_add_unsynced(f, s);
+		resync_schedule(f, NSEC_SEC);
+	}
+	stale_fini(&rest);
 }
 
 /* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit, the next

@@ -6,6 +6,7 @@ void file_set_map(struct file *f, struct map *map)
 {
 	server_id_t server[SLOTS];
 
+	(void)map_slots(map, f->blocks.site);
 	if (map && map_place(map, f->blocks.site, f->ino, 0, server) < 0) {
 		vol_log(f->v, "volume.placement",
 			"file=%" PRIu64 " sites=%u,%u,%u: map %" PRIu64 " has no core server there", f->ino,

@@ -212,9 +212,9 @@ static void ask_replicas(struct passive_stat *p)
 {
 	struct volume *v = p->f->v;
 	const struct msg_r_lease *i = &p->inode;
-	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
 	const uint32_t moved[SLOTS] = {i->moved0, i->moved1, i->moved2};
 	const struct map *map = maps_get(v, i->map);
+	const uint16_t *site = INODE_SLOTS(map, i);
 	server_id_t server[SLOTS];
 
 	timer_set(v, &p->timer, v->now + (map ? ASK_AGAIN : ASK_AGAIN / 10));

@@ -47,6 +47,10 @@ static void accepted(struct file *f, uint32_t policy)
 		q->newest = q->alone;
 		q->policy = policy;
 	}
+	for (unsigned i = 0; i < SLOTS && slots_are_four(f->blocks.site); i++)
+		if (q->without[i] && q->alone & slots_in_site(f->blocks.site, f->blocks.site[i]) &&
+		    (f->lease.phase == PHASE_IDLE || f->blocks.unflushed))
+			lag_do_without(f, q->without[i]);
 	file_settle(f);
 }
 
@@ -171,10 +175,17 @@ void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_
 	timer_set_sooner(v, &v->quorums.push, v->now + NSEC_MSEC);
 }
 
+/* With four copies, the usual quorums are not listed again beside smaller ones. A recovery could not meet them
+ * with the replicas that are left (trap R6). */
+slot_sets_t quorums_with(const struct file *f, slot_sets_t more)
+{
+	return file_list(f) | more | (more && slots_are_four(f->blocks.site) ? 0 : f->blocks.usual);
+}
+
 void quorums_add(struct file *f, slot_sets_t more, unsigned alone)
 {
 	quorums_keep_all(f);
-	quorums_ask(f, file_list(f) | f->blocks.usual | more | (alone ? slot_set(alone) : 0), alone, NULL);
+	quorums_ask(f, quorums_with(f, more | (alone ? slot_set(alone) : 0)), alone, NULL);
 }
 
 void quorums_add_within(struct file *f, slot_sets_t sets)

@@ -66,17 +66,15 @@ static unsigned slots_absent(struct file *f, const struct block *b)
 
 static void go_on_with(struct file *f, const struct block *b, unsigned slots)
 {
-	const slot_sets_t list = file_list(f) | f->blocks.usual;
-
 	if (!slots || slots_contain(slots, file_counted(f)))
 		return;
 	quorums_keep_all(f);
 	if (slots_contain(slots, file_counted(f)))
 		file_settle(f);
 	else if (slots_contain(slots, f->blocks.usual))
-		quorums_ask(f, list, 0, NULL);
+		quorums_ask(f, quorums_with(f, 0), 0, NULL);
 	else
-		quorums_ask(f, list | slot_set(slots), slots, b->server);
+		quorums_ask(f, quorums_with(f, slot_set(slots)), slots, b->server);
 }
 
 /* Servers that other files have waited for already are not waited for again. */
@@ -154,6 +152,15 @@ void quorums_step(struct file *f)
 		look_in(f, LOOK_EVERY);
 }
 
+void quorums_peer_changed(struct volume *v)
+{
+	struct file *f;
+
+	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next)
+		if (slots_are_four(f->blocks.site) && may_change(f))
+			look_in(f, LOOK_EVERY);
+}
+
 /* --- with the lease --- */
 
 void quorums_file_init(struct file *f)
@@ -167,6 +174,8 @@ void quorums_from_catalog(struct file *f, slot_sets_t list)
 	f->quorums.list = list;
 	f->quorums.retired = f->quorums.target = 0;
 	f->quorums.granted &= list;
+	if (f->v->rpc.newest && f->v->rpc.newest->four_copies)
+		look_in(f, LOOK_AT_ONCE); /* servers may be away already */
 }
 
 void quorums_lease_ends(struct file *f)

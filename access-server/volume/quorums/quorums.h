@@ -65,10 +65,11 @@ void quorums_file_init(struct file *f);
 void quorums_from_catalog(struct file *f, slot_sets_t list); /* with a grant or a reclaim */
 void quorums_lease_ends(struct file *f);
 void quorums_step(struct file *f);
+void quorums_peer_changed(struct volume *v); /* a server was connected or disconnected */
 
 /* --- ask.c --- */
 
-/* Asks to list the usual quorums and `more`. `alone`, if not 0, is listed too, and is to confirm flushes. Does
+/* Asks to list `more`, or the usual quorums. `alone`, if not 0, is listed too, and is to confirm flushes. Does
  * nothing while another change is under way, or shortly after a refusal. The file is woken afterwards. */
 void quorums_add(struct file *f, slot_sets_t more, unsigned alone);
 void quorums_add_within(struct file *f, slot_sets_t sets); /* a quorum for flushes, in one of these sets */
@@ -78,6 +79,7 @@ void quorums_fini(struct volume *v);
 /* --- among the files of this room --- */
 
 void quorums_ask(struct file *f, slot_sets_t list, unsigned alone, const server_id_t server[SLOTS]);
+slot_sets_t quorums_with(const struct file *f, slot_sets_t more); /* the list to ask for */
 void quorums_leave(struct file *f); /* forgets the change under way */
 bool quorums_narrow(struct file *f); /* true: it has to be called again */
 void quorums_keep_all(struct file *f); /* ends a removal that is not sent yet */

@@ -72,19 +72,30 @@ static bool may_have_flushed(const struct recovery *r, unsigned slots)
 	return slots_contain(slots, r->f->recovery.meets);
 }
 
+/* True if no missing replica can change that verdict. Of four, the others may outvote it. */
+static bool enough_known(const struct recovery *r, const struct rec_block *rb)
+{
+	const struct file *f = r->f;
+
+	if (rb->known == file_slots(f))
+		return true;
+	return slots_are_four(f->blocks.site) && !f->recovery.accept && rb->no != BLOCK_LOG &&
+	       !may_have_flushed(r, rb->good | ~rb->known);
+}
+
 /* For a winner that only one server has, with a page that it cannot read. If all others count and it is no
  * quorum, this version was never flushed and never served after a recovery, and may be dropped like any
  * unsynced write. If one is missing nobody can tell, and the block waits until all three are here. But the
  * attribute record cannot wait for a server that will never have it again, because its disk is new. */
 static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 {
-	bool tells = rb->known == file_slots(r->f) || (rb->no == BLOCK_ATTR && r->f->recovery.attr_wait_all);
+	bool tells = enough_known(r, rb) || (rb->no == BLOCK_ATTR && r->f->recovery.attr_wait_all);
 
 	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
 	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good))
 		return false;
-	r->attr_doubt = r->attr_doubt || rb->known != file_slots(r->f);
+	r->attr_doubt = r->attr_doubt || !enough_known(r, rb);
 	rb->unreadable |= 1u << from;
 	judge(r, rb);
 	return true;

@@ -351,7 +351,8 @@ bool fill_needs_tidying(const struct file *f)
 	       fill->plan.map->version == f->v->rpc.newest->version;
 }
 
-/* True if the file keeps its three sites, and two of them get new servers. Both must not lack a block. */
+/* True if the file keeps its three sites or gives up four copies for them, and two sites get new servers. Both
+ * must not lack a block. */
 static bool moves_two(const struct fill *fill)
 {
 	const struct file *f = fill->f;
@@ -359,6 +360,8 @@ static bool moves_two(const struct fill *fill)
 
 	for (unsigned i = 1; i < fill->targets; i++)
 		two |= fill->target[i].site != fill->target[0].site;
+	if (slots_are_four(f->blocks.site))
+		return two && sites_distinct(fill->plan.site);
 	return two && sites_distinct(f->blocks.site) && map_allows(fill->plan.map, f->ino, f->blocks.site);
 }
 
@@ -531,13 +534,14 @@ enum fill_state fill_run(struct file *f)
 }
 
 /* The sets of slots that may lack a block after a fitting move. A file that its project's list drives out of a
- * site may lose two replicas at once, and so may one that has three sites before and after. It must not depend
- * on the one that stays (P1). */
+ * site may lose two replicas at once, and so may one that has three sites before and after, or that gives up
+ * four copies for them. It must not depend on the one that stays (P1). */
 static slot_sets_t may_lack(const struct file *f, const struct move_plan *p)
 {
 	const unsigned slots = slots_used(p->site);
 	const slot_sets_t usual = quorums_usual((struct map_layout){p->map, p->site});
-	const bool keeps_three = sites_distinct(f->blocks.site) && sites_distinct(p->site);
+	const bool keeps_three = (sites_distinct(f->blocks.site) || slots_are_four(f->blocks.site)) &&
+	                         sites_distinct(p->site);
 	const bool strict = (keeps_three || !map_allows(p->map, f->ino, f->blocks.site)) &&
 	                    slots_in_site(p->site, p->site[0]) != slots;
 	slot_sets_t allowed = 0;

@@ -522,10 +522,12 @@ static bool except(struct repair *r, uint64_t no)
 	for (unsigned i = 0; i < SLOTS; i++) {
 		if (server[i] != r->server)
 			continue;
-		if (!lag_mark_lacking(f, no, i))
-			return false;
 		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
 		whole = slots_whole(f, no, clean);
+		if (!lag_mark_lacking(f, no, i)) {
+			note_needs(r, whole); /* once these are listed, all others may be stale */
+			return false;
+		}
 		if (no == BLOCK_LOG && clean && !whole)
 			return false;
 		if (!file_list_varies(f))
@@ -592,7 +594,7 @@ static void prove_compare(struct repair *r)
 		j += j < l->n && l->list[j].no == no;
 		i++;
 	}
-	if (ok && r->needs) {
+	if (r->needs) {
 		quorums_add(r->f, r->needs, 0);
 		prove_end(r);
 		resync_schedule(r->f, RETRY);
@@ -874,6 +876,8 @@ static void repair_run(struct file *f)
 		setback_move(f, SETBACK_BEHIND, 0);
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n) {
 		resync_schedule(f, LOOK_AGAIN);
+		if (slots_are_four(f->blocks.site) && f->quorums.list)
+			quorums_step(f); /* those that are in sync now may allow a better list */
 		if (!f->repair.only || list_narrows(f))
 			return;
 	} else {

@@ -92,6 +92,7 @@ static bool take_places(struct view *w, struct span places)
 		p->version = told.map;
 		p->map = maps_get(w->f->v, told.map);
 		memcpy(p->site, told.site, sizeof(p->site));
+		(void)map_slots(p->map, p->site);
 		memcpy(p->moved, told.moved, sizeof(p->moved));
 	}
 	return true;
@@ -166,7 +167,10 @@ bool view_ready(struct view *w)
 		return false;
 	}
 	for (struct place *p = w->place; p < w->place + w->base.layers; p++) {
-		p->map = p->map ? p->map : maps_get(w->f->v, p->version);
+		if (!p->map) {
+			p->map = maps_get(w->f->v, p->version);
+			(void)map_slots(p->map, p->site);
+		}
 		maps &= p->map != NULL;
 		if (!stale_empty(&p->stale))
 			ask(w, STALE_HOLDS);

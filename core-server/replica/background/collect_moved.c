@@ -131,8 +131,10 @@ static const struct map *map_of(struct replica *r, uint64_t version)
 static bool lies_here(const struct replica *r, const struct tidy *t, const struct map *m, uint64_t block)
 {
 	server_id_t server[SLOTS];
+	uint16_t site[SLOTS];
 
-	if (map_place(m, t->site, t->file, block, server) < 0)
+	memcpy(site, t->site, sizeof(site));
+	if (map_place(m, map_slots(m, site), t->file, block, server) < 0)
 		return false;
 	return slot_of_server(server, r->config.server) < SLOTS;
 }

@@ -178,6 +178,20 @@ static bool consent_stays(struct catalog *c, const struct inode *i)
 	       accept_asked(c, i->ino);
 }
 
+/* A release that fits its file to a later map has the stale map of the new places (trap F2). */
+static bool stale_is_valid(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
+                           const struct stale_map *stale)
+{
+	const struct map *map;
+
+	if (catalog_level(c) < LEVEL_QUORUMS)
+		return stale_is_plain(stale);
+	if (!stale_needs_fourth(stale))
+		return true;
+	map = map_cached(c, reshapes(c, op) ? op->map : i->map);
+	return map && map_has_four_copies(map);
+}
+
 enum status op_release(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_release *op = &m->op_release;
@@ -193,7 +207,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		return STATUS_LOST;
 	stale_init(&stale);
 	if (op->stale.len > 0 && (stale_decode(&stale, op->stale.p, op->stale.len) < 0 ||
-	                          (catalog_level(c) < LEVEL_QUORUMS && !stale_is_plain(&stale)))) {
+	                          !stale_is_valid(c, &i, op, &stale))) {
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}

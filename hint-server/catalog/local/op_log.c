@@ -114,7 +114,7 @@ static bool count_log(void *ctx, struct kv_span key UNUSED, struct kv_span value
 
 static enum status list(struct catalog *c, struct inode *i, unsigned home)
 {
-	const uint16_t *sites = INODE_SITES(i);
+	const uint16_t *sites = INODE_SLOTS(map_cached(c, i->map), i);
 	struct catalog_group g;
 	unsigned logs = 0;
 	struct key first;

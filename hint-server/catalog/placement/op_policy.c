@@ -4,7 +4,7 @@
  *
  * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
  * waits. Compression is on while a second, empty record exists. Each time that was set has a record too:
- * u32 seconds. */
+ * u32 seconds. The number of copies is in the map, since files keep it until they have moved. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -148,6 +148,26 @@ enum status op_compression(struct catalog *c, const struct msg *m, struct catalo
 		db_mark(c, &k);
 	else
 		db_del(c, &k);
+	return STATUS_OK;
+}
+
+/* Files gain their fourth copy at once, as they gain any safety. They give it up as part of rebalancing. */
+enum status op_copies(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	const bool four = m->op_copies.copies == SLOTS;
+	const bool balances = catalog_balance(c) == CATALOG_BALANCE_ON || map_has_four_copies(c->map);
+	struct map *next;
+
+	if (!four && m->op_copies.copies != SITES_WANTED)
+		return STATUS_INVALID;
+	if (four == c->map->four_copies)
+		return STATUS_EXISTS;
+	next = map_copy(c->map, c->map->servers);
+	next->four_copies = four;
+	next->version++;
+	if (balances)
+		balance_at_once(c, next->version);
+	map_publish(c, next);
 	return STATUS_OK;
 }
 

@@ -17,6 +17,7 @@ bool catalog_layout(struct catalog *c, const struct catalog_inode *i, struct cat
 {
 	memcpy(out->site, INODE_SITES(&i->fields), sizeof(out->site));
 	out->map = S_ISREG(i->fields.mode) ? map_cached(c, i->fields.map) : NULL;
+	(void)map_slots(out->map, out->site);
 	if (out->map)
 		out->quorums = i->quorums ? i->quorums
 		                          : quorums_usual((struct map_layout){out->map, out->site});
@@ -37,7 +38,7 @@ slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const stru
 
 	stale_init(&stale);
 	(void)catalog_stale(c, i->ino, &stale);
-	left = slots_left((struct map_layout){map, INODE_SITES(i)}, is_named, &stale);
+	left = slots_left((struct map_layout){map, INODE_SLOTS(map, i)}, is_named, &stale);
 	left = slot_sets_without(left, stale_masks(&stale, 0, BLOCK_ATTR));
 	stale_fini(&stale);
 	return left;
@@ -48,20 +49,22 @@ void quorums_released(struct catalog *c, struct inode *i)
 	const struct map *map = i->flags & INO_QUORUMS ? map_cached(c, i->map) : NULL;
 
 	if (map && slot_sets_contain(quorums_in_sync(c, i, map),
-	                             quorums_usual((struct map_layout){map, INODE_SITES(i)})))
+	                             quorums_usual((struct map_layout){map, INODE_SLOTS(map, i)})))
 		quorums_store(c, i, 0);
 }
 
 /* --- the holder's changes --- */
 
 /* The leader has seen that the other slots are away. What may have changed since is checked here. */
-static bool may_go_alone(struct catalog *c, const struct inode *i, const struct quorum_change *q)
+static bool may_go_alone(struct catalog *c, const struct inode *i, const uint16_t sites[SLOTS],
+                         const struct quorum_change *q)
 {
-	const uint16_t *sites = INODE_SITES(i);
 	const uint16_t site = sites[__builtin_ctz(q->alone)];
 
 	if (q->denied || (c->policy.verdict && c->policy.verdict != site))
 		return false;
+	if (slots_are_four(sites) && slots_span_sites(sites, q->alone))
+		return !c->policy.verdict; /* trap F6 */
 	/* The file would need both sites for its next recovery. */
 	for (unsigned k = 0; k < SLOTS; k++)
 		if (sites[k] != site && quorums_depend_on(quorums_load(c, i), sites, sites[k]) &&
@@ -80,12 +83,14 @@ static enum status change_list(struct catalog *c, const struct quorum_change *q)
 	if (i.holder != c->session.id || i.epoch != q->epoch)
 		return STATUS_LOST;
 	map = inode_is(&i, S_IFREG) ? map_cached(c, i.map) : NULL;
-	if (!map || !q->list || q->list & ~slot_subsets(slots_used(INODE_SITES(&i))) || q->alone > SLOTS_ALL ||
+	const uint16_t *sites = INODE_SLOTS(map, &i);
+
+	if (!map || !q->list || q->list & ~slot_subsets(slots_used(sites)) || q->alone > SLOTS_ALL ||
 	    (q->alone && !(q->list & slot_set(q->alone))))
 		return STATUS_INVALID;
-	if (q->alone && !may_go_alone(c, &i, q))
+	if (q->alone && !may_go_alone(c, &i, sites, q))
 		return STATUS_BUSY;
-	quorums_store(c, &i, q->list == quorums_usual((struct map_layout){map, INODE_SITES(&i)}) ? 0 : q->list);
+	quorums_store(c, &i, q->list == quorums_usual((struct map_layout){map, sites}) ? 0 : q->list);
 	inode_store(c, &i);
 	return STATUS_OK;
 }

@@ -97,6 +97,7 @@ enum step_worth {
 	STEP_NONE,
 	STEP_BY_DEAD,    /* it needs a drained server without a session, which may never return */
 	STEP_ALL_NEW,    /* no server stays: it succeeds only while the file is not written */
+	STEP_BY_THREE,   /* the file would give up a fourth copy that it is to have in the end */
 	STEP_BY_DRAINED, /* it needs a drained server, which may die */
 	STEP_SOME_STAY,
 	STEP_ONE_NEW,
@@ -106,7 +107,7 @@ static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, c
                                      const struct map *to)
 {
 	uint16_t site[SLOTS];
-	const struct map_layout now = {by, INODE_SITES(i)}, then = {to, site};
+	const struct map_layout now = {by, INODE_SLOTS(by, i)}, then = {to, site};
 	struct catalog_server known;
 	bool drained = false, dead = false;
 	unsigned stay;
@@ -127,6 +128,8 @@ static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, c
 	if (dead)
 		return STEP_BY_DEAD;
 	stay = map_layouts_share(now, then);
+	if (stay > 0 && slots_are_four(now.site) && !slots_are_four(site) && map_has_four_copies(c->map))
+		return STEP_BY_THREE;
 	if (stay == 0 || drained)
 		return stay == 0 ? STEP_ALL_NEW : STEP_BY_DRAINED;
 	if (stay + 1 >= MIN(slots_count(slots_used(now.site)), slots_count(slots_used(site))))
@@ -196,7 +199,8 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 	by = map_cached(c, i->map);
 	if (!by)
 		return false;
-	const struct sites sites = sites_of(i);
+	struct sites sites = sites_of(i);
+	const bool four = slots_are_four(map_slots(by, sites.at));
 
 	compare(c, by, file_project(ino));
 	*out = (struct catalog_move){.ino = ino, .nameless = !inode_in_use(c, i) || i->flags & INO_DAMAGED,
@@ -206,6 +210,8 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 		return true;
 	out->grows = grows(c, &sites);
 	out->spread = !out->grows;
+	if (four && c->compared.has.copies < SLOTS)
+		return !out->nameless;
 	return !out->nameless && (out->grows || c->compared.differs & bits_of(&sites, 1));
 }
 

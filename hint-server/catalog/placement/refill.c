@@ -12,6 +12,8 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
+#include "common/topology/stale_servers.h"
+
 #include <sys/stat.h>
 
 static void write_cursor(struct catalog *c, server_id_t server, uint64_t after)
@@ -66,6 +68,7 @@ static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_ma
 {
 	const struct map *map = map_cached(c, i->map);
 	unsigned flagged = (unsigned)(i->flags & INO_REFILL) / INO_REFILL_0;
+	bool has_replicas;
 
 	for (unsigned k = 0; map && k < map->servers; k++)
 		if (catalog_is_blank(c, i->ino, stale, map->server[k].id))
@@ -75,8 +78,10 @@ static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_ma
 		    is_newer(c, map->server[k].id, i->ino))
 			stale_add_server(stale, map->server[k].id);
 	i->flags &= (uint16_t)~INO_REFILL;
+	has_replicas = map && catalog_level(c) >= LEVEL_FOUR_COPIES &&
+	               stale_drop_implied(stale, (struct map_layout){map, INODE_SLOTS(map, i)}, i->ino);
 	inode_set_stale(c, i, stale);
-	if (map && quorums_in_sync(c, i, map) & slot_set(0))
+	if (map && !has_replicas && quorums_in_sync(c, i, map) & slot_set(0))
 		i->flags |= INO_UNCLEAN;
 }
 
@@ -133,6 +138,7 @@ void refill_apply(struct catalog *c, struct inode *i)
 	stale_fini(&stale);
 }
 
+/* A fourth slot has no flag of its own: that of its site's other slot stands for both (trap F3). */
 static void flag_site(struct inode *i, uint16_t site)
 {
 	i->flags |= (uint16_t)(slots_in_site(INODE_SITES(i), site) * INO_REFILL_0);

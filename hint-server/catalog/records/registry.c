@@ -266,5 +266,5 @@ unsigned catalog_copies(const struct catalog *c)
 {
 	if (catalog_level(c) < LEVEL_QUORUMS)
 		return SITES_WANTED;
-	return MAX(MIN(c->map->servers, (unsigned)SITES_WANTED), 1u);
+	return MAX(map_safety(c->map).copies, 1u);
 }

@@ -350,7 +350,8 @@ static unsigned judge_loss(struct restore *r, struct restore_file *f, const stru
 		accept_ask(r->c, f->i.ino);
 		return FINDING(ACCEPTED);
 	}
-	f->i.flags |= (uint16_t)(st->blank_slots * INO_REFILL_0); /* so that `file recover` sees the loss */
+	/* So that `file recover` sees the loss. A fourth slot has no flag (trap F3). */
+	f->i.flags |= (uint16_t)((st->blank_slots & SLOTS_STORED) * INO_REFILL_0);
 	return FINDING(WAITS);
 }
 

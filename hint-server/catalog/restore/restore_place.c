@@ -234,6 +234,7 @@ static void try_layout(struct search *s, const struct map *m, const uint16_t sit
 	struct fit fit = {0};
 
 	memcpy(l.site, site, sizeof(l.site));
+	site = map_slots(m, l.site);
 	if (is_over(s) || map_place(m, site, s->f->i.ino, 0, server) < 0 || !is_new(s, site))
 		return;
 	find_moves(s->f, &l);
@@ -292,7 +293,7 @@ static bool is_its_own(const struct restore *r, const struct restore_file *f, co
 	server_id_t server[SLOTS];
 
 	map_fit_sites(m, f->i.ino, f->known ? INODE_SITES(&f->i) : first, site);
-	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1))
+	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1 && !slots_are_four(site)))
 		memcpy(site, first, sizeof(site));
 	if (map_place(m, site, f->i.ino, no, server) < 0)
 		return false;

@@ -172,8 +172,52 @@ static bool loss_is_accepted(struct hint *h, uint64_t ino)
 	return catalog_accepted(h->catalog, ino, &epoch) && epoch == 0;
 }
 
+struct lagging {
+	const struct hint *h;
+	struct stale_map stale;
+};
+
+static bool is_no_source(const void *ctx, server_id_t id)
+{
+	const struct lagging *lag = ctx;
+
+	return is_down(lag->h, id) || stale_has_server(&lag->stale, id);
+}
+
+/* True if a server that is up is out of sync as a whole, and every block is on another one that is up. */
+static bool server_repairable(struct hint *h, uint64_t ino, struct map_layout l)
+{
+	struct lagging lag = {.h = h};
+	slot_sets_t sources;
+	bool found = false;
+
+	(void)catalog_stale(h->catalog, ino, &lag.stale);
+	for (unsigned k = 0; k < lag.stale.servers_n; k++)
+		found |= !is_down(h, lag.stale.servers[k]);
+	sources = slot_sets_without(slots_left(l, is_no_source, &lag), stale_masks(&lag.stale, 0, BLOCK_ATTR));
+	stale_fini(&lag.stale);
+	return found && !(sources & slot_set(0));
+}
+
+/* With four copies, what is left has to survive one more failure. So replicas are repaired while others are
+ * away. A site that is left alone also recovers the files of dead holders: until then, either of its replicas
+ * may be the only one with a flush. */
+static bool part_suffices(struct hint *h, const struct catalog_inode *i, const struct catalog_layout *file)
+{
+	const struct map_layout l = {file->map, file->site};
+	const slot_sets_t left = slots_left(l, is_down, h);
+	unsigned alive = SLOTS_ALL;
+
+	FOR_EACH_SLOT_SET(slots, left)
+		alive &= slots;
+	if (!i->unclean && !i->holder)
+		return repairable_within(h, i->fields.ino, alive) || server_repairable(h, i->fields.ino, l);
+	return catalog_policy(h->catalog).go_on && left == slot_set(alive) && slots_count(alive) == 2 &&
+	       slots_meet(alive, file->quorums);
+}
+
 /* For a file whose quorums vary. A recovery in the background lets it depend on fewer servers only if
- * the others are drained. */
+ * the others are drained, or if it has four copies. */
 static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 {
 	struct catalog_layout file;
@@ -182,6 +226,8 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	if (!catalog_layout(h->catalog, i, &file))
 		return false;
 	l = (struct map_layout){file.map, file.site};
+	if (slots_are_four(file.site) && part_suffices(h, i, &file))
+		return true;
 	if (!i->unclean && !i->holder)
 		return slots_left(l, is_down, h) == slot_set(slots_used(file.site));
 	if (loss_is_accepted(h, i->fields.ino))
@@ -281,6 +327,28 @@ static void note_passed(struct hint *h, uint64_t after, uint64_t to, unsigned fi
 	p->until = hint_now(h) + (nsec_t)p->files * LOOK_REST;
 }
 
+/* A session lasts until somebody needs one of its files. But a site with two of four copies that is left alone
+ * has to recover them all before it can lose a disk (trap F7). */
+static void free_held_files(struct hint *h)
+{
+	struct sess *s, *next;
+	uint16_t two[2];
+
+	if (!map_has_four_copies(catalog_map(h->catalog)) || !catalog_policy(h->catalog).go_on ||
+	    !catalog_two_sites(h->catalog, two) ||
+	    evidence_site_silent(h, two[0], SILENT_AFTER) == evidence_site_silent(h, two[1], SILENT_AFTER))
+		return;
+	HASH_ITER(hh, h->leader->sessions.table, s, next) {
+		struct catalog_server server;
+
+		if (s->ending || !sess_lapsed(h, s) || !reclaim_grace_over(h, s->id) ||
+		    !catalog_server(h->catalog, s->server, &server) || server.kind != SERVER_ACCESS)
+			continue;
+		reclaim_grace_spent(h, s->id);
+		sess_end(h, s);
+	}
+}
+
 void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 {
 	const struct msg_q_repair *ask = &q->q_repair;
@@ -292,6 +360,7 @@ void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	uint64_t ino = after;
 	bool more = true;
 
+	free_held_files(h);
 	for (; n < max && looked < SCAN_MAX; looked++) {
 		more = catalog_work_next(h->catalog, ino, &ino) && ino <= last;
 		if (!more)

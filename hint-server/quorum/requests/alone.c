@@ -1,6 +1,7 @@
 /* Whether a holder may confirm flushes without some of a file's replicas. The leader agrees if their servers
  * are away for it too, and either
  *  - the cluster has exactly two data sites, and its policy lets one go on alone; or
+ *  - the file has four copies, and one in each site is left, whatever the policy (trap F6); or
  *  - the operator has drained these servers: the file can leave them only after its flush.
  * The servers of the site that has lost a verdict count as away. The catalog checks the verdict once more. */
 #include "common/wire/quorum_change.h"
@@ -13,6 +14,10 @@ static bool policy_allows(struct hint *h, const struct catalog_layout *file, uns
 	const struct catalog_policy policy = catalog_policy(h->catalog);
 	uint16_t two[2], other;
 
+	if (slots_are_four(file->site) && slots_span_sites(file->site, alone))
+		return !policy.verdict;
+	if (slots_are_four(file->site) && !catalog_two_sites(h->catalog, two))
+		return policy.go_on; /* until the third site has its blocks, which can take days */
 	if (!policy.go_on || !catalog_two_sites(h->catalog, two) || sites_count(file->site) != 2 ||
 	    alone & ~slots_in_site(file->site, site))
 		return false;

@@ -172,7 +172,7 @@ Test(stale, refuses_malformed_bytes)
 	stale_init(&s);
 	cr_assert_eq(stale_decode(&s, bytes, 5), ERR_CORRUPT);
 	cr_assert_eq(stale_decode(&s, bytes, STALE_RUN_BYTES), ERR_CORRUPT, "empty mask");
-	bytes[16] = 7;
+	bytes[16] = SLOTS_ALL;
 	cr_assert_eq(stale_decode(&s, bytes, STALE_RUN_BYTES), ERR_CORRUPT, "all replicas");
 	bytes[16] = 1;
 	bytes[33] = 1;
