@@ -79,4 +79,5 @@ enum catalog_bug {
 	CATALOG_BUG_TURN_BESIDE_LOCKS, /* M2: a turn is granted although another session has locks there */
 	CATALOG_BUG_RECLAIMS_IN_TURN,  /* M5: locks are reclaimed during another session's turn */
 	CATALOG_BUG_TURN_FENCES,       /* M6: a turn counts as a write lock against absent readers */
+	CATALOG_BUG_FOURTH_FLAG, /* F3: a new disk in the fourth slot sets the next flag of the inode */
 };

@@ -103,4 +103,5 @@ enum hint_bug {
 	HINT_BUG_REBUILD_FENCES,      /* B15: ... or are taken from any absent host */
 	HINT_BUG_REBUILD_UNNAMED,     /* B15: the status forgets a disk that is rebuilt */
 	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
+	HINT_BUG_NO_PAIR_ACROSS, /* F6: the leader refuses one replica in each room */
 };

@@ -31,4 +31,5 @@ enum replica_bug {
 	REPLICA_BUG_STAMPS_TOO_EARLY, /* S23: it answers about stamps at a level that cannot carry them */
 	REPLICA_BUG_WARM_OVERTAKES,  /* B17: a request that needs no fetch passes those that wait for theirs */
 	REPLICA_BUG_SEAL_UNORDERED,  /* B17: seals and writes pass one another while they wait for the index */
+	REPLICA_BUG_COLLECTS_FOURTH, /* F4: the collector deletes the fourth copy */
 };

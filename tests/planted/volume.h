@@ -215,4 +215,10 @@ enum leaseless_bug {
 	VOLUME_BUG_BAD_LOG_UNTOLD,    /* L7: no command gives up a bad log after a takeover */
 	VOLUME_BUG_TOLD_ONE,          /* P1: of the fsyncs that wait, only one reports a loss */
 	VOLUME_BUG_BUILDS_ON_LOST,    /* P4: a waiting change of a name runs after the one before it was lost */
+	VOLUME_BUG_THREE_OF_THREE, /* F1: a file in three sites waits for all of them */
+	VOLUME_BUG_EMPTY_SLOT_SENT, /* F2: a release has the stale bit of the empty fourth slot */
+	VOLUME_BUG_SLOTS_BY_NEWEST, /* F5: the newest map decides on the fourth slot */
+	VOLUME_BUG_KEEPS_TRIPLES, /* R6: the usual list of four copies is never narrowed */
+	VOLUME_BUG_STAYS_SINGLE, /* F7: one replica stays a quorum when its neighbour is back */
+	VOLUME_BUG_PROOF_NEEDS_ROOM, /* R8: a new disk is not filled until the other room is back */
 };

@@ -50,7 +50,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
 		clients/content.c clients/deleters.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
 		clients/qemu_mount.c clients/racers.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
-		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
+		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/faults_rooms.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
 		operators/takeover.c operators/undeleter.c operators/voting.c
 		history/history_check.c
@@ -72,7 +72,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
 		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/trash.c scenarios/names/unused.c
 		scenarios/nbd/image.c scenarios/nbd/random.c scenarios/nbd/traps.c
-		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
+		scenarios/replicas/checks.c scenarios/replicas/four_copies.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
 		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
 		scenarios/replicas/rooms.c scenarios/replicas/scrubs.c scenarios/replicas/stalls.c
 		scenarios/replicas/rebuilds.c scenarios/replicas/unattended.c scenarios/replicas/year.c checks/check_rebuilds.c
@@ -141,6 +141,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(nfs 80 SECONDS 20 --nfs)
 		sim_seeds(backups 15 SECONDS 3 --backups)
 		sim_seeds(shapes 60 SECONDS 10 --shapes)
+		sim_seeds(rooms 30 SECONDS 15 --rooms)
 		sim_seeds(restarts 40 SECONDS 8 CHECKS P10 --restarts)
 		sim_seeds(upgrade 21 SECONDS 10 --upgrade)
 		sim_seeds(cold 32 SECONDS 16 --cold --snapshots)

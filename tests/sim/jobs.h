@@ -21,6 +21,7 @@ struct jobs_options {
 
 struct jobs_result {
 	uint64_t passed, failed, in_part;
+	uint64_t lost_alone[SLOTS + 1]; /* runs, by that value */
 	uint64_t ops, events, leaseless, compared;
 	uint64_t hash;            /* of all seeds and their replay hashes, in whatever order they end */
 	nsec_t virtual_time;

@@ -164,6 +164,7 @@ static bool hear(struct pool *p, struct child *ch)
 		out->hash += hash64_seeded(&v.r.hash, sizeof(v.r.hash), seed_of(p, v.job));
 		out->in_part += v.r.in_part;
 		out->ops += v.r.ops;
+		out->lost_alone[v.r.lost_alone]++;
 		out->leaseless += v.r.leaseless;
 		out->compared += v.r.compared;
 		out->events += v.r.events;

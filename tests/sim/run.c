@@ -334,6 +334,11 @@ static unsigned allowed(const struct cluster *c, bool local)
 	return survives && !local ? FAULT_ALL : FAULT_ALL & ~FAULTS_OF_LIARS;
 }
 
+static bool may_lose_room(const struct shape *s)
+{
+	return s->rooms && s->go_on && !s->moves && !s->upgrade && !s->spares && !s->projects;
+}
+
 static bool all_local(struct cluster *c)
 {
 	return takeover_set(c, "/", NSEC_SEC, 0);
@@ -362,6 +367,8 @@ static void random_run(struct cluster *c, bool local)
 		renting_run(c, c->shape.faults_for);
 	else
 		world_run(&c->w, c->w.now + c->shape.faults_for);
+	if (!c->w.failed && !local && may_lose_room(&c->shape))
+		faults_lose_room_and_disk(&f);
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
@@ -466,6 +473,7 @@ void run(const struct run_options *o, struct run_result *out)
 	if (c->w.failed)
 		world_print_ring(&c->w);
 	cluster_fini(c);
+	out->lost_alone = c->lost_alone;
 	out->leaseless = c->leaseless;
 	out->compared = c->compared;
 	mem_free(c);

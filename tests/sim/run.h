@@ -14,6 +14,7 @@ struct run_options {
 	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool even;                   /* the distances are drawn for each link, never by regions */
 	bool backups;                /* every run has a site that reads without leases */
+	bool rooms;             /* every run has two rooms with several machines */
 	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool votes;                  /* in every run the votes change, under the faults */
@@ -29,6 +30,7 @@ struct run_result {
 	bool failed;
 	bool in_part; /* a checker or a restore was given up, so the run proves less */
 	char failure[600];
+	unsigned lost_alone; /* as in struct cluster */
 	uint64_t hash, events, ops, acks, leaseless, compared;
 	struct met met; /* in a mixed run */
 	nsec_t virtual_time;

@@ -30,6 +30,7 @@ static const char usage[] =
         "  --lists       every run lists directories, not only three in ten\n"
         "  --cold        the index of every core server is cold at random\n"
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
+        "  --rooms       every run has two rooms of several machines, with three or four copies\n"
         "  --shapes      every run has a small cluster: one or two sites with core servers\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
         "  --even        no run has regions: each link's distance is drawn by itself\n"
@@ -126,7 +127,7 @@ enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OP
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
        OPT_LISTS, OPT_COLD, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
-	OPT_SHARE, OPT_PAIRS, OPT_HELP };
+	OPT_ROOMS, OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -151,6 +152,7 @@ static const struct option options[] = {
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
         {"even", no_argument, NULL, OPT_EVEN},
+        {"rooms", no_argument, NULL, OPT_ROOMS},
         {"shapes", no_argument, NULL, OPT_SHAPES},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"votes", no_argument, NULL, OPT_VOTES},
@@ -197,6 +199,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LISTS:
 		r->lists = true;
+		break;
+	case OPT_ROOMS:
+		r->rooms = r->shapes = true;
 		break;
 	case OPT_SHAPES:
 		r->shapes = true;
@@ -322,6 +327,9 @@ static int run_many(const struct jobs_options *o)
 	printf("%" PRIu64 " passed, %" PRIu64 " failed; %.2f virtual hours, %" PRIu64 " writes, %" PRIu64
 	       " events, hash %016" PRIx64 "\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops,
 	       r.events, r.hash);
+	if (o->run.rooms)
+		printf("a room lost a disk while alone: %" PRIu64 " runs with three copies, %" PRIu64
+		       " with four\n", r.lost_alone[SITES_WANTED], r.lost_alone[SLOTS]);
 	if (r.in_part)
 		printf("%" PRIu64 " judged only in part: a checker or a restore was given up\n", r.in_part);
 	if (o->stop_when_met && !pairs_complete(&r.pairs))

@@ -264,8 +264,7 @@ static struct passive_stat *find(const struct file *f, const struct vol_req *req
 	return p;
 }
 
-enum wait_reason passive_stat_waits(const struct file *f, const struct vol_req *req,
-                                    server_id_t blank[SLOTS])
+enum wait_reason passive_stat_waits(const struct file *f, const struct vol_req *req, server_id_t blank[SLOTS])
 {
 	const struct passive_stat *p = find(f, req);
 

@@ -48,7 +48,7 @@ static struct catalog *any_catalog(struct cluster *c)
 /* First block on the server that does not belong there by that map; false: none. */
 static bool stray_block(const struct node *n, const struct map *m, const struct msg_r_inode *i, uint64_t *block)
 {
-	const uint16_t site[SLOTS] = {i->site0, i->site1, i->site2};
+	const uint16_t *site = INODE_SLOTS(m, i);
 	struct store_block at;
 
 	for (*block = 0; store_next_block(n->store, i->ino, *block, block, &at); ++*block) {

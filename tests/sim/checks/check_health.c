@@ -48,7 +48,7 @@ static bool find(struct cluster *c, struct catalog *catalog, unsigned file, unsi
 
 	if (!catalog_inode(catalog, ino, &f) || catalog_map_get(catalog, f.fields.map, &m) < 0)
 		return false;
-	rc = map_place(m, (uint16_t[SLOTS]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
+	rc = map_place(m, INODE_SLOTS(m, &f.fields), ino, block, id);
 	map_free(m);
 	if (rc < 0)
 		return false;

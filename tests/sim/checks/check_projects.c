@@ -156,9 +156,11 @@ static bool file_settled(struct cluster *c, struct catalog *catalog, const struc
 	const uint64_t allowed = map_project_sites(catalog_map(catalog), file_project(f->ino));
 	struct catalog_inode i = {0};
 	const bool exists = catalog_inode(catalog, f->ino, &i);
-	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+	struct catalog_layout file;
+	const uint16_t *site = file.site;
 	unsigned sites = 0;
 
+	(void)catalog_layout(catalog, &i, &file);
 	for (unsigned s = 1; s <= c->shape.sites; s++) {
 		const unsigned copies = slots_count(slots_in_site(site, (uint16_t)s));
 		const uint64_t pages = count_pages(c, f->ino, s).all;
@@ -241,12 +243,12 @@ static struct node *reader_of(struct cluster *c, uint64_t ino)
 static bool held_with_surplus(struct cluster *c, uint64_t ino)
 {
 	struct catalog *catalog = leaders_catalog(c);
+	struct catalog_layout file;
+	const uint16_t *site = file.site;
 	struct catalog_inode i;
 
-	if (!catalog || !catalog_inode(catalog, ino, &i) || !i.holder)
+	if (!catalog || !catalog_inode(catalog, ino, &i) || !i.holder || !catalog_layout(catalog, &i, &file))
 		return false;
-	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
-
 	for (unsigned k = 0; k < SLOTS; k++) {
 		const uint64_t due = slots_count(slots_in_site(site, site[k])) * i.fields.pages;
 

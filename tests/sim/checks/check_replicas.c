@@ -49,7 +49,7 @@ static bool find_replicas(struct cluster *c, unsigned file, uint64_t block, stru
 
 	if (!now || !catalog_inode(now, ino, &f) || catalog_map_get(now, f.fields.map, &m) < 0)
 		return false;
-	rc = map_place(m, (uint16_t[SLOTS]){f.fields.site0, f.fields.site1, f.fields.site2}, ino, block, id);
+	rc = map_place(m, INODE_SLOTS(m, &f.fields), ino, block, id);
 	map_free(m);
 	if (rc < 0)
 		return false;
@@ -80,8 +80,12 @@ static bool block_settled(struct cluster *c, unsigned file, uint64_t block, char
 	}
 	for (unsigned i = 0; i < SLOTS; i++)
 		v[i] = version_at(n[i], ino, block);
-	if (version_eq(v[0], v[1]) && version_eq(v[0], v[2]) && version_eq(v[0], v[3]))
-		return true;
+	if (version_eq(v[0], v[1]) && version_eq(v[0], v[2])) {
+		if (version_eq(v[0], v[3]))
+			return true;
+		snprintf(out, size, "file %u block %" PRIu64 ": the fourth copy differs", file, block);
+		return false;
+	}
 	snprintf(out, size, "file %u (%" PRIu64 ") block %" PRIu64 ": server %u has (%" PRIu64 ",%" PRIu64
 	         "), %u (%" PRIu64 ",%" PRIu64 "), %u (%" PRIu64 ",%" PRIu64 ")", file, ino, block,
 	         n[0]->id, v[0].epoch, v[0].n, n[1]->id, v[1].epoch, v[1].n, n[2]->id, v[2].epoch, v[2].n);

@@ -34,5 +34,7 @@ struct faults {
 /* Draws classes that may happen in this run. */
 unsigned faults_draw(struct cluster *c, unsigned allowed);
 void faults_start(struct faults *f, struct cluster *c, unsigned classes);
+/* Ends the other faults, and takes several seconds. For two rooms, of which one may go on alone. */
+void faults_lose_room_and_disk(struct faults *f);
 /* Undoes everything: links whole, nodes up and awake, disks well, clocks true. */
 void faults_heal(struct faults *f);

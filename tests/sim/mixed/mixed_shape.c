@@ -70,14 +70,14 @@ static void draw_settings(struct shape *s, struct random *r)
 	s->wan_ms_max = 1 + below(r, one_in(r, 2) ? 10 : 50);
 }
 
-static void draw_servers(struct shape *s, struct random *r)
+static void draw_servers(struct shape *s, struct random *r, bool rooms)
 {
 	s->sites = !one_in(r, 4) ? 3 : HAS(s, LINKS) ? 4 : 4 + below(r, 2);
 	s->cores_per_site = one_in(r, 3) || (HAS(s, MOVES) && s->sites == 3) || HAS(s, REBUILD) ? 2 : 1;
 	s->hints = s->sites == 5 && one_in(r, 2) ? 5 : 3;
 	s->go_on = true;
 	if (HAS(s, SMALL))
-		shapes_draw(s, &(struct run_options){.seed = s->seed, .shapes = true});
+		shapes_draw(s, &(struct run_options){.seed = s->seed, .shapes = true, .rooms = rooms});
 	s->moves = HAS(s, MOVES);
 	s->added = s->moves && !s->small && one_in(r, 2);
 	s->rebalance_after = s->moves || s->small || HAS(s, REBUILD) ? NSEC_SEC : 0;
@@ -133,7 +133,7 @@ void mixed_shape(struct shape *s, const struct run_options *o)
 	*s = (struct shape){.seed = o->seed, .mixed = true};
 	s->features = draw_features(&r, o);
 	draw_settings(s, &r);
-	draw_servers(s, &r);
+	draw_servers(s, &r, o->rooms);
 	draw_clients(s, &r);
 	s->faults_for = (HAS(s, TAKEOVER) || s->lone_writers ? 5 : 2 + below(&r, 2)) * NSEC_SEC +
 	                below(&r, 2000) * NSEC_MSEC;

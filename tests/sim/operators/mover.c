@@ -177,6 +177,6 @@ static void next(struct cluster *c)
 
 void mover_start(struct cluster *c)
 {
-	if (c->shape.moves)
+	if (c->shape.moves || c->shape.rooms)
 		next(c);
 }

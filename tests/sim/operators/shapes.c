@@ -8,7 +8,9 @@
 #include "tests/support/chance.h"
 
 #define SMALL_FROM_SEED 7000000 /* lower seeds keep their shapes: seeds.txt has some */
+#define ROOMS_FROM_SEED 1000461000u
 #define CORES_MAX 3
+#define ROOM_CORES_MAX 4
 
 static const unsigned first_cores[][SMALL_SITES] = {
         {1}, {1}, {2}, {2}, {3}, {3}, {1, 1}, {1, 1}, {1, 1}, {2, 1}, {2, 1}, {2, 1}, {1, 2}, {2, 2}, {3, 1},
@@ -18,6 +20,21 @@ static const unsigned first_cores[][SMALL_SITES] = {
 static unsigned servers_of(const struct shape *s)
 {
 	return s->cores[0] + s->cores[1] + s->cores[2];
+}
+
+/* Two to four machines in each room. */
+static void draw_rooms(struct shape *s, struct random *r)
+{
+	s->rooms = true;
+	s->four_copies = random_chance(r, 700);
+	s->names &= s->four_copies; /* beside new files with three copies, faults_rooms.c loses no disk */
+	s->cores_per_site = ROOM_CORES_MAX;
+	s->cores[2] = 0;
+	for (unsigned i = 0; i < 2; i++) {
+		s->cores[i] = 2 + (unsigned)random_below(r, ROOM_CORES_MAX - 1);
+		s->machines[i] = 2 + (unsigned)random_below(r, s->cores[i] - 1);
+	}
+	s->moves = random_chance(r, 300);
 }
 
 void shapes_draw(struct shape *s, const struct run_options *o)
@@ -36,6 +53,8 @@ void shapes_draw(struct shape *s, const struct run_options *o)
 	for (unsigned i = 0; i < SMALL_SITES; i++)
 		s->machines[i] = 1 + (unsigned)random_below(&r, CORES_MAX);
 	s->moves = s->cores[2] || random_chance(&r, 500);
+	if (o->rooms || (o->seed >= ROOMS_FROM_SEED && random_chance(&r, 500)))
+		draw_rooms(s, &r);
 	s->added = false;
 	s->rebalance_after = NSEC_SEC;
 	s->upgrade = servers_of(s) >= SITES_WANTED && !o->hostile && (o->upgrade || random_chance(&r, 100));
@@ -44,11 +63,27 @@ void shapes_draw(struct shape *s, const struct run_options *o)
 		s->faults_for = MAX(s->faults_for, (s->upgrade ? 9 : 5) * NSEC_SEC);
 }
 
+/* True when the leader has it, or cannot have it before an upgrade. */
+static bool set_copies(struct node *leader, bool four)
+{
+	enum status s;
+
+	if (catalog_level(hint_catalog(leader->hint)) < LEVEL_FOUR_COPIES)
+		return true;
+	s = hint_set_copies(leader->hint, four ? SLOTS : SITES_WANTED);
+	if (s == STATUS_OK)
+		world_trace(&leader->c->w, "the policy is %s copies", four ? "four" : "three");
+	node_after(leader);
+	return s == STATUS_EXISTS;
+}
+
 bool shapes_set_policy(struct cluster *c)
 {
 	struct node *leader = stage_leader(c);
 	enum status s;
 
+	if (c->shape.four_copies && (!leader || !set_copies(leader, true)))
+		return false;
 	if (c->shape.go_on || (!c->shape.small && c->shape.sites != 2))
 		return true;
 	if (!leader)
@@ -112,10 +147,14 @@ static void order(struct cluster *c, struct node *leader, struct node *n)
 
 void shapes_change(struct cluster *c)
 {
-	struct node *n = cluster_find(c, cluster_core_id(1 + draw(c, SMALL_SITES), draw(c, CORES_MAX)));
+	const unsigned cores = c->shape.rooms ? ROOM_CORES_MAX : CORES_MAX;
+	struct node *n = cluster_find(c, cluster_core_id(1 + draw(c, SMALL_SITES), draw(c, cores)));
 	struct node *leader = stage_leader(c);
 
-	if (n->later && draw(c, 4) == 0) {
+	if (c->shape.rooms && (!c->shape.moves || draw(c, 2))) {
+		if (leader && !c->disks_healed && draw(c, 5) == 0)
+			(void)set_copies(leader, c->shape.four_copies == (draw(c, 3) > 0));
+	} else if (n->later && draw(c, 4) == 0) {
 		world_trace(&c->w, "core server %u is added", n->id);
 		n->later = false;
 		node_start(n);

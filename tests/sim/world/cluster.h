@@ -36,6 +36,8 @@ struct shape {
 	bool small;                  /* three sites have votes, and fewer may have core servers (shapes.h): */
 	unsigned cores[SMALL_SITES]; /* ... so many at first, */
 	unsigned machines[SMALL_SITES]; /* ... on so many machines */
+	bool rooms;                  /* two of them have several machines, and the number of copies changes */
+	bool four_copies;            /* at first */
 	bool go_on;                  /* one of two data sites goes on alone */
 	unsigned hints;             /* voters; one per site, as many sites as that */
 	unsigned spares;            /* hint servers that come later, and are in nobody else's configuration */
@@ -157,6 +159,7 @@ struct cluster {
 	unsigned clients;
 	uint64_t last_value;        /* writes are numbered */
 	bool quiet;                 /* clients begin nothing new */
+	unsigned lost_alone; /* the number of copies when a room lost a disk while it was alone; 0: none did */
 	bool disks_healed;          /* servers that are added from now on have space */
 	bool calm;                  /* no fault in this run: clients may meet no error */
 	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
