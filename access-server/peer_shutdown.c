@@ -10,6 +10,7 @@
 #include "access-server/access.h"
 
 #include "common/base/clock.h"
+#include "common/topology/quorums.h"
 
 #define ASKS_WITHIN NSEC_SEC /* a leaver asks every 100 ms while it runs */
 #define LATELY (60 * NSEC_SEC)
@@ -75,6 +76,22 @@ static bool replicas_are_there(const struct access *a)
 	return lacking <= (sites >= SITES_WANTED ? 1 : 0);
 }
 
+static bool is_missing(const void *access, server_id_t id)
+{
+	return !is_there(access, id);
+}
+
+/* True if new files have four copies, and three of every block are left. Older files may still have fewer, so
+ * a server that leaves waits for a sync all the same. */
+static bool three_of_four_are_there(const struct access *a)
+{
+	uint16_t site[SLOTS];
+	const struct map_layout l = {vol_map(a->volume), site};
+
+	return l.map && map_has_four_copies(l.map) && map_choose_sites(l.map, FILE_ROOT, 0, site) == 0 &&
+	       slot_sets_contain(slots_left(l, is_missing, a), quorums_usual(l));
+}
+
 static bool enough(const struct access *a, bool hint)
 {
 	return hint ? majority_is_there(a) : replicas_are_there(a);
@@ -113,11 +130,13 @@ static enum verdict judge(struct access *a, const struct leaver *asker, nsec_t n
 
 	for (unsigned i = 0; i < LEAVERS_MAX; i++)
 		a->leaver[i].gone = false;
-	if (!enough(a, hint))
+	if (!enough(a, hint) && (hint || !three_of_four_are_there(a)))
 		return MAY_GO; /* its staying would not help */
 	while (l != asker && (l = next_leaver(a, l ? l->id : 0, hint, now))) {
 		l->gone = true;
 		verdict = enough(a, hint) ? MAY_GO : others_left(a, l, now) ? NEEDED : AFTER_SYNC;
+		if (verdict == NEEDED && !hint && three_of_four_are_there(a))
+			verdict = AFTER_SYNC;
 		l->gone = verdict != NEEDED;
 	}
 	return verdict;

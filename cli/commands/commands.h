@@ -28,6 +28,8 @@ void guests_print_status(const struct cluster_status *status); /* its line, if t
 bool ctl_may_stop(const struct cluster_status *status, const struct status_server *server, char **why);
 /* The same for a list of entries that stop together. It says nothing of the programs on their mounts. */
 bool ctl_may_stop_all(const struct cluster_status *status, const struct server_list *servers, char **why);
+/* True if all files have four copies, and each block keeps one in each site without these servers. */
+bool ctl_both_sites_keep_a_copy(const struct cluster_status *status, const struct server_list *gone);
 /* The files with local durability whose last commits no running core server but these may have. `in_use`
  * counts those whose writer is heard, and otherwise the others. */
 uint64_t ctl_logs_only_on(const struct cluster_status *status, const struct server_list *servers, bool in_use);

@@ -20,11 +20,21 @@ static const char pardoned[] = "servers that were refused because of its id may 
 
 static enum ctl_exit drain(struct ctl *c, const char *what, struct drain_request in)
 {
+	struct admin_refusal refusal;
 	struct drain_reply reply;
+	int rc;
 
 	in.confirm = ctl_has(c, &option_less_safety);
-	if (!CALL_LEADER_ABOUT(c, what, drain, &in, &reply))
-		return CTL_FAILED;
+	rc = TRY_LEADER(c, drain, &in, &reply, &refusal);
+	if (rc == -EREMOTEIO && refusal.unconfirmed) {
+		ctl_warn("%s: %s", what, THIRD_SITE_EFFECT);
+		if (!ctl_confirm(c))
+			return CTL_DEGRADED;
+		in.confirm = true;
+		rc = TRY_LEADER(c, drain, &in, &reply, &refusal);
+	}
+	if (rc < 0)
+		return rc == -EREMOTEIO ? fail_with(CTL_FAILED, "%s: %s", what, refusal.error) : CTL_FAILED;
 	if (c->json)
 		return PRINT_JSON(drain_reply, &reply);
 	if (reply.changed && reply.given_up && in.drain)
@@ -132,14 +142,19 @@ const struct command command_site_remove = {
 	.run = ctl_site_remove,
 };
 
+#define THIRD_SITE_HELP \
+	"With four copies, the core servers of a third site begin as drained. To use them ends the four\n" \
+	"copies, so the data has to fit there, and the command asks; --yes answers for a script.\n"
+
 const struct command command_site_restore = {
 	.words = "site restore",
 	.operands = "NAME",
 	.summary = "undo site remove",
-	.help = "usage: distcloud site restore NAME\n\n"
-	        "Undoes site remove.\n",
+	.help = "usage: distcloud site restore [--yes] NAME\n\n"
+	        "Undoes site remove.\n\n" THIRD_SITE_HELP,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.options = OPTIONS(&option_yes),
 	.results = RESULT(drain_reply),
 	.run = ctl_site_restore,
 };
@@ -166,9 +181,9 @@ const struct command command_server_drain = {
 };
 
 static const char server_undrain_help[] =
-	"usage: distcloud server undrain ID\n\n"
+	"usage: distcloud server undrain [--yes] ID\n\n"
 	"Undoes server drain: the core server gets replicas of new files again, and keeps those that have\n"
-	"not moved yet.\n";
+	"not moved yet.\n\n" THIRD_SITE_HELP;
 
 const struct command command_server_undrain = {
 	.words = "server undrain",
@@ -177,6 +192,7 @@ const struct command command_server_undrain = {
 	.help = server_undrain_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.options = OPTIONS(&option_yes),
 	.results = RESULT(drain_reply),
 	.run = ctl_server_undrain,
 };

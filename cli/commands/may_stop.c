@@ -124,6 +124,33 @@ static bool only_misses_writes(const struct cluster_status *status, const struct
 	return true;
 }
 
+/* The problem that says so, while files still have to get their fourth copy; else NULL. */
+static const char *fourth_copies_missing(const struct cluster_status *status)
+{
+	FOR_EACH_IN(p, &status->problems)
+		if (status->copies == SLOTS &&
+		    (p->code == PROBLEM_FILES_GROWING || p->code == PROBLEM_FILES_UNCOUNTED))
+			return p->text;
+	return NULL;
+}
+
+bool ctl_both_sites_keep_a_copy(const struct cluster_status *status, const struct server_list *gone)
+{
+	FOR_EACH_IN(site, &status->two_copies_in) {
+		struct server_list mapped = {0}, lost = {0};
+
+		FOR_EACH_IN(s, &status->servers) {
+			if (strcmp(s->site, site) == 0 && s->state != SERVER_DRAINING)
+				LIST_APPEND(ctl_arena(), &mapped, s);
+			if (strcmp(s->site, site) == 0 && is_among(gone, s->id))
+				LIST_APPEND(ctl_arena(), &lost, s);
+		}
+		if (count(&lost, count(&mapped, BY_MACHINE) > 1 ? BY_MACHINE : BY_DISK) > 1)
+			return false;
+	}
+	return status->copies == SLOTS && !fourth_copies_missing(status);
+}
+
 /* mem_free() it. */
 static char *what_waits(const struct cluster_status *status, const struct server_list *stopped,
                         const char *site)
@@ -141,12 +168,18 @@ static char *what_waits(const struct cluster_status *status, const struct server
 		return mem_printf("project %s has fewer sites than the cluster: its programs may wait "
 		                  "until %s is back",
 		                  narrow, here);
+	if (ctl_both_sites_keep_a_copy(status, stopped))
+		return mem_printf("every block has three other replicas that are up to date, and flushes still "
+		                  "reach both sites");
 	if (sites == 2 && status->policy.alone == ALONE_POLICY_GO_ON)
 		return mem_printf("the other site goes on alone where it has to: writes made until %s "
 		                  "is back would be lost with that site",
 		                  here);
 	if (sites == 1 && (status->copies == 2 || status->machines == 2))
 		return mem_printf("every block has another replica, but fsync may wait until it is back");
+	if (status->copies == SLOTS)
+		return mem_printf("it has both copies in %s of some blocks, and a flush needs both sites: "
+		                  "fsync waits until it is back", site);
 	if (sites == 2)
 		return mem_printf("with two sites a flush needs both: for files whose only replica in %s is "
 		                  "on %s, fsync waits until it is back",
@@ -160,7 +193,8 @@ static char *what_waits(const struct cluster_status *status, const struct server
 
 static bool cores_may_stop(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
-	const char *other = other_problem(status, ABOUT_DATA, stopped),
+	const char *of_data = other_problem(status, ABOUT_DATA, stopped),
+		   *other = of_data ? of_data : fourth_copies_missing(status),
 		   *place = several_places(status, stopped);
 	const bool dead = other && only_misses_writes(status, stopped);
 	const char *site = NULL;
@@ -169,12 +203,17 @@ static bool cores_may_stop(const struct cluster_status *status, const struct ser
 		site = server_has_data(s) ? s->site : site;
 	if (!site)
 		*why = mem_printf("it is drained");
+	else if (place && status->copies == SLOTS)
+		*why = mem_printf("some data would be left with two copies or fewer: stop servers of one site "
+		                  "at a time");
 	else if (place)
 		*why = mem_printf("some data would be left with one copy or none: stop one %s at a time",
 		                  place);
 	else if (dead)
 		*why = mem_printf("it is out of service already, so no further replica is lost; keep its disk "
 		                  "until the cluster is healthy");
+	else if (other && status->copies == SLOTS)
+		*why = mem_printf("not all data has four copies that are up to date: %s", other);
 	else if (other)
 		*why = mem_printf("some data might be left with one copy or none: %s", other);
 	else

@@ -1,5 +1,5 @@
-/* policy show, policy set: what happens when one of two data sites is away, compression between sites, and
- * the times of scrubs, rebuilds and the trash. */
+/* policy show, policy set: what happens when one of two data sites is away, the number of copies, compression
+ * between sites, and the times of scrubs, rebuilds and the trash. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
@@ -10,6 +10,7 @@
 
 static const struct command_option option_alone = {.name = "alone", .has_value = true};
 static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
+static const struct command_option option_copies = {.name = "copies", .has_value = true};
 static const struct command_option option_compression = {.name = "compression", .has_value = true};
 static const struct command_option option_scrub_every = {.name = "scrub-every", .has_value = true};
 static const struct command_option option_rebuild_after = {.name = "rebuild-after", .has_value = true};
@@ -67,11 +68,21 @@ static bool seconds_given(const char *text, const struct time_setting *t, uint64
 	return true;
 }
 
-static const char *check_times(const struct ctl *c)
+/* 0: none, or no valid number. */
+static unsigned copies_given(const struct ctl *c)
+{
+	const char *text = ctl_has(c, &option_copies) ? ctl_value(c, &option_copies) : "";
+
+	return strcmp(text, "4") == 0 ? SLOTS : strcmp(text, "3") == 0 ? SITES_WANTED : 0;
+}
+
+static const char *check_options(const struct ctl *c)
 {
 	static char why[128];
 	uint64_t seconds;
 
+	if (ctl_has(c, &option_copies) && !copies_given(c))
+		return "--copies takes 3, or 4 for two copies in each of two data sites";
 	FOR_EACH_TIME(t) {
 		if (!ctl_has(c, t->option) || seconds_given(ctl_value(c, t->option), t, &seconds))
 			continue;
@@ -114,6 +125,13 @@ static void print_policy(const struct cluster_policy *policy)
 	if (!policy->applies)
 		puts("notice:   alone and prefer have no effect now: they need exactly two sites with core "
 		     "servers");
+	if (policy->copies == SLOTS)
+		puts("copies:   4: a file in two data sites gets two copies in each");
+	else if (policy->has.copies)
+		printf("copies:   3%s\n",
+		       policy->copies_apply ? ": one of the two data sites has a single copy" : "");
+	if (*policy->copies_obstacle)
+		printf("notice:   four copies have no effect now: %s\n", policy->copies_obstacle);
 	if (policy->compression == COMPRESSION_POLICY_ON)
 		puts("compression: on: file data is compressed between sites, unless the link is too fast");
 	else
@@ -135,12 +153,15 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	in.has.scrub_every_s = take_time(c, &time_settings[TIME_SCRUB], &in.scrub_every_s);
 	in.has.rebuild_after_s = take_time(c, &time_settings[TIME_REBUILD], &in.rebuild_after_s);
 	in.has.trash_s = take_time(c, &time_settings[TIME_TRASH], &in.trash_s);
+	in.copies = copies_given(c);
+	in.confirm = ctl_has(c, &option_less_safety);
 	if (!text_is_utf8(in.alone) || !text_is_utf8(in.prefer) || !text_is_utf8(in.compression))
 		return fail_with(CTL_USAGE, "--alone, --prefer and --compression take text; "
 		                 "see distcloud policy set --help");
 	if (in.has.trash_s && (code = trash_confirm_time(c, in.trash_s)) != CTL_OK)
 		return code;
-	if (!(sets_a_time(c)       ? CALL_LEADER_ABOUT(c, "policy", policy_times, &in, &policy)
+	if (!(in.copies            ? CALL_LEADER_ABOUT(c, "policy", policy_copies, &in, &policy)
+	      : sets_a_time(c)     ? CALL_LEADER_ABOUT(c, "policy", policy_times, &in, &policy)
 	      : in.has.compression ? CALL_LEADER_ABOUT(c, "policy", policy_compression, &in, &policy)
 	                           : CALL_LEADER_ABOUT(c, "policy", policy, &in, &policy)))
 		return CTL_FAILED;
@@ -153,20 +174,21 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 {
 	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression) ||
-	    sets_a_time(c))
+	    ctl_has(c, &option_copies) || sets_a_time(c))
 		return ctl_policy_show(c, none);
 	return fail_with(CTL_USAGE,
-	                 "policy set needs --alone, --prefer, --compression, --scrub-every, --rebuild-after "
-	                 "or --trash; see distcloud policy set --help");
+	                 "policy set needs --alone, --prefer, --copies, --compression, --scrub-every, "
+	                 "--rebuild-after or --trash; see distcloud policy set --help");
 }
 
 const struct command command_policy_show = {
 	.words = "policy show",
-	.summary = "scrubs, rebuilds, the trash, two sites, compression",
+	.summary = "scrubs, rebuilds, the trash, two sites, copies, compression",
 	.help = "usage: distcloud policy show\n\n"
 	        "Says what happens when one of exactly two data sites is away, whether file data is\n"
 	        "compressed between sites, how often disks are scrubbed, when a dead one is rebuilt, and\n"
-	        "how long deleted files are kept.\n",
+	        "how long deleted files are kept. It gives the number of copies, and says if four have\n"
+	        "no effect.\n",
 	.results = RESULT(cluster_policy),
 	.run = ctl_policy_show,
 };
@@ -174,11 +196,13 @@ const struct command command_policy_show = {
 static const char policy_set_help[] =
 	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n"
 	"                            [--scrub-every TIME|never] [--rebuild-after TIME|never]\n"
-	"                            [--trash TIME|off] [--yes]\n\n"
+	"                            [--trash TIME|off] [--yes] [--copies 3|4] [--accept-less-safety]\n\n"
 	"--alone and --prefer are for a cluster with exactly two data sites. With go-on, one site confirms\n"
 	"writes alone while the other is away; those writes would be lost with it. With wait, fsync waits\n"
 	"for both. If only the link between the two is cut, the site goes on that files depend on already,\n"
 	"or else the leader's, or else the preferred one.\n\n"
+	"--copies 4 gives each block two copies in each of exactly two data sites. Existing files get theirs\n"
+	"in the background. It is refused if they do not fit. Going back to 3 needs --accept-less-safety.\n\n"
 	"--compression on compresses file data between sites, however many there are. It is off by default:\n"
 	"the sizes of packets then reveal something about the content, even with TLS.\n\n"
 	"--scrub-every is the time from the end of a disk's scrub to its next one: 30d unless it is set.\n"
@@ -192,8 +216,9 @@ const struct command command_policy_set = {
 	.summary = "change these, or which site is preferred",
 	.help = policy_set_help,
 	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,
-	                   &option_rebuild_after, &option_trash, &option_yes),
+	                   &option_rebuild_after, &option_trash, &option_yes, &option_copies,
+	                   &option_less_safety),
 	.results = RESULT(cluster_policy),
-	.check = check_times,
+	.check = check_options,
 	.run = ctl_policy_set,
 };

@@ -95,11 +95,14 @@ static const struct table_column server_columns[] = {
 
 static void print_attention(const struct cluster_status *status)
 {
+	const char *lost = status->copies == SLOTS ? ", the disks with its newest data are lost"
+	                                           : ", two of its three disks are lost";
+
 	FOR_EACH_IN(f, &status->attention)
 		printf("file:     %s, inode %" PRIu64 ", epoch %" PRIu64 ":%s%s%s%s\n",
 		       *f->path ? f->path : "(no name known)", f->ino, f->epoch, f->stale ? " stale" : "",
 		       f->unclean ? " to recover" : "", f->alone ? " (written in one site alone)" : "",
-		       f->lost ? ", two of its three disks are lost" : "");
+		       f->lost ? lost : "");
 	if (status->files_stale + status->files_unclean > status->attention.n && status->attention.n > 0)
 		printf("file:     and others\n");
 }

@@ -48,13 +48,15 @@ static bool has_logs(const struct cluster_status *status, const struct status_se
 	return false;
 }
 
-/* A block needs two of its three replicas. They are in three sites, or on three disks of the only one. With
- * local durability, the last commits are in the guest's own site alone. */
+/* A block needs two of its three replicas. They are in three sites, or on three disks of the only one. Of
+ * four, one in each site is enough. With local durability, the
+ * last commits are in the guest's own site alone. */
 static bool cores_suffice(const struct cluster_status *status, server_id_t access, char lack[LACK_BYTES])
 {
 	const struct server_list *servers = &status->servers;
 	const struct status_server *down = NULL;
 	const char *own = status_lookup(status, access)->site, *site = NULL;
+	struct server_list gone = {0};
 	bool one_site = true, any_runs = false;
 
 	FOR_EACH_IN(s, servers) {
@@ -63,11 +65,12 @@ static bool cores_suffice(const struct cluster_status *status, server_id_t acces
 		one_site &= !site || strcmp(s->site, site) == 0;
 		site = s->site;
 		any_runs |= server_runs(s);
+		if (!server_runs(s))
+			LIST_APPEND(ctl_arena(), &gone, s);
 	}
-	FOR_EACH_IN(s, servers) {
-		if (!server_has_data(s) || server_runs(s))
-			continue;
-		if (down && (one_site || strcmp(s->site, down->site) != 0))
+	FOR_EACH_IN(s, &gone) {
+		if (down && (one_site || strcmp(s->site, down->site) != 0) &&
+		    !ctl_both_sites_keep_a_copy(status, &gone))
 			return lacks(lack, "core servers %" PRIu32 " and %" PRIu32 " are down", down->id,
 			             s->id);
 		if (!any_runs || (strcmp(s->site, own) == 0 && has_logs(status, s)))

@@ -52,8 +52,8 @@ static bool log_waits(const struct why_reply *why)
 
 /* --- replicas --- */
 
-/* True if all core servers of the replica answer. */
-static bool say_replica(const struct why_replica *replica, struct verdict *v)
+/* True if all core servers of the replica answer. `named`: those that do not were named already. */
+static bool say_replica(const struct why_replica *replica, bool named, struct verdict *v)
 {
 	bool all = replica->servers.n > 0;
 
@@ -61,6 +61,8 @@ static bool say_replica(const struct why_replica *replica, struct verdict *v)
 		if (state_is_not_missed(s->state))
 			continue;
 		all = false;
+		if (named)
+			continue;
 		v->wrong++;
 		tell(v,
 		     "- core server %" PRIu32 "%s is %s: its part of the file cannot be reached; start "
@@ -75,16 +77,32 @@ static bool say_replica(const struct why_replica *replica, struct verdict *v)
 	return all;
 }
 
+static void say_reach_of_four(const struct why_reply *why, struct verdict *v)
+{
+	if (why->reachable_in.n == 2)
+		tell(v, "- each block can be reached in both sites, which is enough for a flush\n");
+	else if (why->reachable_in.n == 1)
+		tell(v, "- only in %s can each block be reached: %s\n", why->reachable_in.at[0],
+		     why->goes_on ? "by policy, one site goes on alone"
+		                  : "fsync waits, since a flush needs two sites");
+	else
+		tell(v, "- parts of it may have no replica in reach, and wait for these core servers\n");
+}
+
 static void say_replicas(const struct why_reply *why, struct verdict *v)
 {
 	const struct why_replica_list *list = &why->replicas;
 	bool several_sites = false, reached_several = false;
 	const char *reached = NULL;
+	struct text_list seen = {0};
 	unsigned good = 0;
 
 	FOR_EACH_IN(r, list) {
+		const bool named = list->n == SLOTS && texts_have(&seen, r->site);
+
+		LIST_APPEND(ctl_arena(), &seen, r->site);
 		several_sites |= strcmp(r->site, list->at[0]->site) != 0;
-		if (!say_replica(r, v))
+		if (!say_replica(r, named, v))
 			continue;
 		good++;
 		reached_several |= reached && strcmp(r->site, reached) != 0;
@@ -110,7 +128,9 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 		return;
 	if (log_waits(why) && (good >= 2 || (good > 0 && why->goes_on)))
 		return;
-	if (good > 0 && several_sites && why->goes_on)
+	if (list->n == SLOTS)
+		say_reach_of_four(why, v);
+	else if (good > 0 && several_sites && why->goes_on)
 		tell(v, "- its replicas in %s can be reached: by policy, one site goes on alone\n", reached);
 	else if (good < 2)
 		tell(v, "- fewer than two of its replicas are whole and can be reached: parts of it cannot be "

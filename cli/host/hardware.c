@@ -90,7 +90,11 @@ const struct hardware_disk *hardware_shares_ssd(const struct hardware *h, const 
 /* Placement uses as many machines as the sites of a file's project have. */
 static bool replicas_lie_apart(const struct map *m, uint16_t site)
 {
+	const struct map_server *machine[SITES_WANTED];
+
 	if (!m || map_safety(m).machines < SITES_WANTED)
+		return false;
+	if (map_has_four_copies(m) && map_site_machines(m, site, machine) == 1)
 		return false;
 	for (const struct map_rule *rule = m->rule; rule < m->rule + m->rules; rule++)
 		if ((!site || rule->sites >> (site - 1) & 1) &&
@@ -106,7 +110,8 @@ static void say_shared(const struct hardware *h, const char *first, const char *
 	if (h->map)
 		report_say(r, REPORT_NOTICE, "%s and %s are on one %s, so one disk can hold two replicas of a "
 		           "block: that is safe only once the cluster, and each project in this site, has core "
-		           "servers on three machines" SEE_MANUAL, first, second, what);
+		           "servers on three machines%s" SEE_MANUAL, first, second, what,
+		           map_has_four_copies(h->map) ? ", and this site on two" : "");
 	else
 		report_say(r, REPORT_NOTICE, "%s and %s are on one %s, and no cluster map was found there to "
 		           "tell whether one disk can hold two replicas of a block: run this as root, once the "

@@ -172,6 +172,8 @@ void disk_say_plan(const struct disk_work *w)
 		setup_say(s, "  %s formatted", server->data_directory[0] ? "both are" : "the directory is");
 	setup_say(s, "  the server is started and gets replicas; all machines have to reach it at %s",
 	          server->advertise);
+	if (install_is_third_site(w->status, config_site_name(server, server->own_site)))
+		setup_say(s, "  %s", THIRD_SITE_EFFECT);
 	if (!disk_is_formatted(d))
 		disk_warn_of_mount(w, d);
 }
@@ -227,6 +229,15 @@ bool disk_takes_replicas(struct disk_work *w)
 	return CALL_LEADER(&w->s->ctl, drain, &in, &(struct drain_reply){0});
 }
 
+/* The operator has agreed to the plan, which names the effect of a third site. */
+static bool take_into_use(struct disk_work *w)
+{
+	const char *site = config_site_name(&w->disk.server, w->disk.server.own_site);
+
+	return install_is_third_site(w->status, site) ? install_use_third_site(w->s, site)
+	                                              : disk_takes_replicas(w);
+}
+
 bool disk_add(struct disk_work *w, bool rebuilds)
 {
 	const bool is_new = w->disk.is_new;
@@ -234,7 +245,7 @@ bool disk_add(struct disk_work *w, bool rebuilds)
 	if (is_new && (!others_reach_it(w) || !add_line(w)))
 		return false;
 	if (disk_format(w, rebuilds))
-		return (disk_start(w) && disk_takes_replicas(w)) ||
+		return (disk_start(w) && take_into_use(w)) ||
 		       fail("the disk is not in use yet: repeat this command, and it goes on");
 	if (is_new && !disk_is_formatted(&w->disk) && files_erase_server(&w->disk.server) &&
 	    disk_remove_line(w->s, &w->disk))

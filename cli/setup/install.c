@@ -212,11 +212,27 @@ bool install_start(struct setup *s, bool hints)
 	return true;
 }
 
+bool install_is_third_site(const struct cluster_status *status, const char *site)
+{
+	return status->copies == SLOTS && !texts_have(&status->two_copies_in, site);
+}
+
+/* All disks of the site enter together, since those that came before may have been too small. */
+bool install_use_third_site(struct setup *s, const char *site)
+{
+	const struct drain_request in = {.site = site, .has.site = true, .confirm = true};
+
+	return CALL_LEADER(&s->ctl, drain, &in, &(struct drain_reply){0});
+}
+
 static const struct config_here *first_missing(const struct config *c, const struct cluster_status *status)
 {
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {
 		const struct status_server *entry = status_lookup(status, here->id);
 
+		if (here->kind == SERVER_CORE && server_runs(entry) && entry->total > 0 &&
+		    install_is_third_site(status, entry->site))
+			continue;
 		/* Until a hint server has told its site, the leader goes by its address. */
 		if (!state_is_in_service(entry->state) || (here->kind == SERVER_HINT && c->machine_site[0] &&
 		                                           strcmp(entry->site, c->machine_site) != 0))

@@ -175,14 +175,36 @@ static int add_site(struct setup *s, const struct plan *p, bool last)
 	return rc;
 }
 
-static bool disks_suit_cluster(struct setup *s)
+/* The site of this machine's disks, if they would end four copies; else NULL. */
+static const char *third_site(const struct setup *s, const struct cluster_status *status)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *core = s->config.here[i].kind == SERVER_CORE ? setup_server(s, i) : NULL;
+
+		if (core && install_is_third_site(status, config_site_name(core, core->own_site)))
+			return arena_text(ctl_arena(), config_site_name(core, core->own_site));
+	}
+	return NULL;
+}
+
+static bool confirm_third_site(struct setup *s)
+{
+	if (!s->third_site_confirmed) {
+		setup_say(s, "%s. To keep four, join with --witness or --no-data", THIRD_SITE_EFFECT);
+		s->third_site_confirmed = ctl_confirm(&s->ctl);
+	}
+	return s->third_site_confirmed;
+}
+
+static bool disks_suit_cluster(struct setup *s, struct joining *j)
 {
 	struct cluster_status *status = ctl_get_status(&s->ctl);
 	const bool good = status && (!install_has_slow_disks(s) ||
 	                             (slow_disk_has_level(status) && slow_disk_judge_ssd(s, status, NULL, 0)));
 
 	s->level = status ? status->level : s->level;
-	return good;
+	j->declined = good && third_site(s, status) && !confirm_third_site(s);
+	return good && !j->declined;
 }
 
 static bool confirm_plan(struct setup *s, struct joining *j)
@@ -209,7 +231,7 @@ static bool enter(struct setup *s, struct joining *j)
 		return false;
 	if (ctl_member_of(&s->ctl))
 		return install_format(s, NULL);
-	if (!network_is_good(s) || (s->options->disks > 0 && !disks_suit_cluster(s)))
+	if (!network_is_good(s) || (s->options->disks > 0 && !disks_suit_cluster(s, j)))
 		return false;
 	for (unsigned i = 1; (rc = add_site(s, &j->plan, i == SITE_ATTEMPTS)) == -EREMOTEIO; i++) {
 		if (i == SITE_ATTEMPTS || !make_plan(s, j))
@@ -266,7 +288,8 @@ static void wait_for_ca_key(struct setup *s)
 		             "voter until distcloud cert show says that it has", id);
 }
 
-static enum ctl_exit finish(struct setup *s)
+/* Disks that are too small for a third site leave the machine in the cluster, so that it can get more. */
+static enum ctl_exit finish(struct setup *s, bool *disks_unused)
 {
 	const bool member = ctl_member_of(&s->ctl);
 	enum ctl_exit code = CTL_FAILED;
@@ -276,8 +299,13 @@ static enum ctl_exit finish(struct setup *s)
 	    (status = install_wait(s)))
 		code = member ? CTL_OK : votes_place(s, remains_is_predecessor);
 	if (code == CTL_OK && !member) {
+		const char *third = third_site(s, status);
+
 		wait_for_ca_key(s);
-		say_what_follows(s, status);
+		if (third)
+			*disks_unused = !confirm_third_site(s) || !install_use_third_site(s, third);
+		else
+			say_what_follows(s, status);
 	}
 	if (code == CTL_OK)
 		install_finish(s);
@@ -345,6 +373,7 @@ static enum ctl_exit begin(struct setup *s, const struct token *t)
 static enum ctl_exit join(struct setup *s, const struct token *t)
 {
 	const bool configured = files_exist(s->path, NULL);
+	bool disks_unused = false;
 	enum ctl_exit code;
 
 	if (configured && (!setup_load(s, s->path) || !is_same_cluster(s, t) || !is_no_clone(s)))
@@ -360,7 +389,10 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 		setup_say(s, "an earlier join has not finished: going on with %s", s->path);
 	code = configured ? CTL_OK : begin(s, t);
 	if (code == CTL_OK)
-		code = finish(s);
+		code = finish(s, &disks_unused);
+	if (disks_unused)
+		return fail_with(CTL_FAILED, "this machine has joined, but its disks get no data: go on with "
+		                 "distcloud disk add or distcloud site restore, or run distcloud leave");
 	if (code == CTL_OK)
 		return setup_end(s, code, true, NULL);
 	if (files_exist(s->path, NULL) || files_exist(s->draft, NULL))
@@ -401,7 +433,8 @@ static const char join_help[] =
 	"refused. If it is interrupted, repeat it, or undo it with leave. About this machine:\n\n"
 	MACHINE_HELP
 	"  --no-data       it only mounts the datastore\n"
-	"  --witness       it only votes, in a site of its own\n";
+	"  --witness       it only votes, in a site of its own\n"
+	"  --yes           do not ask, as before a third data site ends four copies\n";
 
 const struct command command_join = {
 	.words = "join",
@@ -410,7 +443,7 @@ const struct command command_join = {
 	.help = join_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
-	.options = OPTIONS(MACHINE_OPTIONS, &setup_no_data, &setup_witness),
+	.options = OPTIONS(MACHINE_OPTIONS, &setup_no_data, &setup_witness, &option_yes),
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(setup_result),
 	.check = check_options,

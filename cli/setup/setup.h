@@ -38,6 +38,7 @@ struct setup {
 	int lock;
 	uint64_t level;        /* the cluster's, once it was asked; until then this release's */
 	struct keyring member; /* join, with a project's token: the access server's keys */
+	bool third_site_confirmed;
 };
 
 struct setup_progress { /* begins zeroed */
@@ -85,6 +86,9 @@ bool install_format(struct setup *s, const struct keyring *ca);
 bool install_certify(struct setup *s, const struct config *server, const struct keyring *ca); /* one of them */
 bool install_start(struct setup *s, bool hints); /* the hint servers, or the others */
 struct cluster_status *install_wait(struct setup *s); /* until all are up; the status, or NULL */
+/* True if disks there would end four copies. They register as drained then. */
+bool install_is_third_site(const struct cluster_status *status, const char *site);
+bool install_use_third_site(struct setup *s, const char *site); /* once the operator has agreed */
 void install_finish(struct setup *s);
 void install_say_without_systemd(const struct setup *s);
 

@@ -93,10 +93,21 @@ static bool has_two_other_machines(const struct setup *s, const struct cluster_s
 	return false;
 }
 
+static bool has_other_machine_in(const struct setup *s, const struct cluster_status *status, const char *site)
+{
+	FOR_EACH_IN(server, &status->servers)
+		if (server_has_data(server) && server->state != SERVER_DRAINING && !is_here(s, server->id) &&
+		    strcmp(server->site, site) == 0)
+			return true;
+	return false;
+}
+
 bool slow_disk_replicas_lie_apart(struct setup *s, const struct cluster_status *status, const char *site)
 {
 	struct project_list_reply list;
 
+	if (texts_have(&status->two_copies_in, site) && !has_other_machine_in(s, status, site))
+		return false;
 	if (!has_two_other_machines(s, status, NULL) ||
 	    TRY_LEADER(&s->ctl, project_list, NULL, &list, NULL) < 0)
 		return false;
@@ -154,7 +165,8 @@ void slow_disk_warn_of_ssd(const struct setup *s, const struct cluster_status *s
 	mem_free(h);
 }
 
-static bool may_share(struct setup *s, const struct hardware_disk *d, const struct hardware_disk *other)
+static bool may_share(struct setup *s, const struct hardware_disk *d, const struct hardware_disk *other,
+                      bool four_copies)
 {
 	const bool accepted = ctl_has(&s->ctl, &option_less_safety);
 	char *cost = mem_printf("%s shares the SSD of %s with %s, so one failed SSD can lose two replicas of a "
@@ -165,9 +177,9 @@ static bool may_share(struct setup *s, const struct hardware_disk *d, const stru
 		setup_say(s, "accepted: %s", cost);
 	else
 		fail("nothing is created: %s. That is safe only once the cluster, and each project "
-		     "in this site, has core servers on three machines. Use an SSD for each, or "
+		     "in this site, has core servers on three machines%s. Use an SSD for each, or "
 		     "repeat the command with --accept-less-safety",
-		     cost);
+		     cost, four_copies ? ", and this site on two" : "");
 	mem_free(cost);
 	return accepted;
 }
@@ -186,7 +198,7 @@ bool slow_disk_judge_ssd(struct setup *s, const struct cluster_status *status, c
 	good = !sharing ||
 	       (status &&
 	        slow_disk_replicas_lie_apart(s, status, config_site_name(&s->config, sharing->site))) ||
-	       may_share(s, sharing, hardware_shares_ssd(h, sharing));
+	       may_share(s, sharing, hardware_shares_ssd(h, sharing), status && status->copies == SLOTS);
 	mem_free(h);
 	return good;
 }

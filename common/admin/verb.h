@@ -37,5 +37,6 @@ SCHEMA(change_reply, CHANGE_REPLY_FIELDS);
 	X(TEXT, error) /* for people */ \
 	X(TEXT, code, DEFAULTED) /* the status' name, such as "NOT_FOUND", or ADMIN_UNKNOWN_VERB */ \
 	X(FLAG, again, OPTIONAL) /* of "upgrade-finish": the cause may pass in a moment */ \
+	X(FLAG, unconfirmed, OPTIONAL) /* of "drain": the operator has to agree to a third site */ \
 	X(FLAG, silent, OPTIONAL) /* of "forget": only the server's session is left */
 SCHEMA(admin_refusal, ADMIN_REFUSAL_FIELDS);

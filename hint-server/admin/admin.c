@@ -102,6 +102,29 @@ static bool drain_refused(struct admin_call *call, enum status s, const char *na
 	return admin_reject(call, s, "this hint server does not lead");
 }
 
+static bool may_undrain(struct admin_call *call, server_id_t server, uint16_t site, bool confirmed)
+{
+	struct hint *h = call->ctx;
+	struct catalog_server s;
+	char *text;
+
+	if (server && catalog_server(h->catalog, server, &s))
+		site = s.site;
+	if (!catalog_is_third_site(h->catalog, site) ||
+	    (server ? catalog_can_drain(h->catalog, server, DRAIN_UNDO)
+	            : catalog_can_drain_site(h->catalog, site, DRAIN_UNDO)) != STATUS_OK)
+		return true;
+	if (!hint_knows_sessions(h))
+		return reject_not_leader(call);
+	if ((text = third_site_does_not_fit(h, server, site)))
+		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
+	if (confirmed)
+		return true;
+	FIELD_SET(&call->refusal, unconfirmed, true);
+	return admin_reject(call, STATUS_NOT_PERMITTED, "%s. Confirm that with distcloud site restore %s",
+	                    THIRD_SITE_EFFECT, hint_site_name(h, site));
+}
+
 static bool run_drain(struct admin_call *call, const struct drain_request *in, struct drain_reply *out)
 {
 	struct hint *h = call->ctx;
@@ -114,6 +137,10 @@ static bool run_drain(struct admin_call *call, const struct drain_request *in, s
 	enum drain_word word;
 	enum status s;
 
+	if (!drain && !may_undrain(call, server, site, in->confirm))
+		return false;
+	if (drain && catalog_map(h->catalog)->four_copies && !hint_knows_sessions(h) && !text)
+		return reject_not_leader(call); /* it could not estimate yet */
 	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
 		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
 	out->costs = drain ? arena_take_text(call->arena, safety_drain_costs(h, server, site)) : NULL;
@@ -185,6 +212,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(policy, policy_run),
 	ADMIN_HANDLER(policy_compression, policy_run_compression),
 	ADMIN_HANDLER(policy_times, policy_run_times),
+	ADMIN_HANDLER(policy_copies, policy_run_copies),
 	ADMIN_HANDLER(why, why_run),
 	ADMIN_HANDLER(image_list, images_run),
 	ADMIN_HANDLER(rival, run_rival),

@@ -1,4 +1,5 @@
-/* The leader's estimate before it proposes a drain, from the space in heartbeats.
+/* The leader's estimate before it proposes a drain, or a change to or from four copies, from the space in
+ * heartbeats.
  *
  * It refuses only what cannot fit. Heartbeats do not tell data from promised space, so a server is taken to
  * have promised all that it can have. A server that is not heard has no data that counts, so a dead one can
@@ -6,6 +7,7 @@
  * full (access-server/volume/rpc/credits.c). */
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
+#include "common/topology/usable.h"
 #include "hint-server/admin/private.h"
 
 #define UNLIMITED ((uint64_t)1 << 56)
@@ -168,20 +170,162 @@ static bool changes_shape(struct hint *h, server_id_t server, uint16_t site)
 	        map_site_servers(map, map_find_server(map, server)->site) - 1 < SITES_WANTED + 1 - sites);
 }
 
+/* --- four copies: each site needs all data, so what counts is how much its disks hold in all --- */
+
+static uint64_t site_bit(uint16_t site)
+{
+	return (uint64_t)1 << (site - 1);
+}
+
+/* One copy of the files that may use all these sites, if the servers that are heard have `copies` of each. */
+static uint64_t file_bytes(const struct estimate *e, uint64_t sites, unsigned copies)
+{
+	const struct map *map = catalog_map(e->h->catalog);
+	struct project_usage u;
+	uint64_t all = 0;
+
+	for (unsigned k = 1; k <= SITES_MAX; k++)
+		all += e->of[k].leaves + e->of[k].stays;
+	for (const struct map_rule *r = map->rule; r < map->rule + map->rules; r++) {
+		if ((r->sites & sites) == sites)
+			continue;
+		catalog_usage(e->h->catalog, r->project, &u);
+		all -= MIN(all, u.pages * PAGE_BYTES * map_safety_in(map, r->sites).copies);
+	}
+	return all / copies;
+}
+
+/* NULL if the site can hold its copies of so much data by the map `then`. Other servers set no limit. */
+static char *site_too_small(const struct estimate *e, const struct map *then, uint16_t site, uint64_t data,
+                            const char *remedy)
+{
+	uint64_t *bytes = mem_new_array(then->servers, sizeof(*bytes)), holds;
+	const char *unit[2];
+
+	for (unsigned i = 0; i < then->servers; i++) {
+		const struct sess *core = space_heard(e->h, then->server[i].id);
+
+		bytes[i] = data;
+		if (core && then->server[i].site == site)
+			bytes[i] = data_of(e, core) + capacity_for_moves(core->stats.total, core->stats.free);
+	}
+	holds = map_usable(then, FILE_ROOT, bytes);
+	mem_free(bytes);
+	if (holds >= data)
+		return NULL;
+	const double figure[2] = {scaled(data, &unit[0]), scaled(holds, &unit[1])};
+
+	return mem_printf("it does not fit: the files have about %.1f %s, and %s can hold %s of only %.1f %s "
+	                  "before moves stop. %s",
+	                  figure[0], unit[0], hint_site_name(e->h, site),
+	                  map_has_four_copies(then) ? "two copies" : "a copy", figure[1], unit[1], remedy);
+}
+
+/* For the two sites of `then`, or with `only` for that one. */
+static char *rooms_too_small(const struct estimate *e, const struct map *then, uint16_t only, unsigned copies,
+                             const char *remedy)
+{
+	uint64_t sites = 0;
+	char *text = NULL;
+
+	for (unsigned i = 0; i < then->servers; i++)
+		sites |= site_bit(then->server[i].site);
+	for (uint16_t site = 1; site <= SITES_MAX && !text; site++)
+		if (sites & site_bit(site) && (!only || site == only))
+			text = site_too_small(e, then, site, file_bytes(e, sites, copies), remedy);
+	return text;
+}
+
+static char *one_not_heard(struct hint *h, const struct map *then)
+{
+	for (const struct map_server *s = then->server; s < then->server + then->servers; s++)
+		if (!space_heard(h, s->id))
+			return mem_printf("core server %u is not heard, so it is not known whether the data "
+			                  "fits: start it, or if it is gone for good, run distcloud server "
+			                  "%s %u", s->id,
+			                  map_find_server(catalog_map(h->catalog), s->id) ? "drain" : "forget",
+			                  s->id);
+	return NULL;
+}
+
+char *four_copies_do_not_fit(struct hint *h)
+{
+	struct map *then = map_copy(catalog_map(h->catalog), 0);
+	struct estimate e = {.h = h};
+	char *text = NULL;
+
+	then->four_copies = true;
+	count_data(&e);
+	if (map_has_four_copies(then) && !(text = one_not_heard(h, then)))
+		text = rooms_too_small(&e, then, 0, SITES_WANTED, advice);
+	map_free(then);
+	return text;
+}
+
+char *third_site_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
+{
+	const unsigned copies = moves_have_four_copies(h) ? SLOTS : SITES_WANTED;
+	struct map *then = map_copy(catalog_map(h->catalog), SERVERS_MAX);
+	struct estimate e = {.h = h, .server = server, .site = site};
+	struct catalog_server s = {0};
+	char *text;
+
+	while (then->servers < SERVERS_MAX && catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE && ordered(&e, s.id, s.site))
+			then->server[then->servers++] = (struct map_server){
+				.id = s.id, .site = site, .weight = MAX((uint32_t)(s.total >> 30), 1u)};
+	count_data(&e);
+	if (!(text = one_not_heard(h, then)))
+		text = site_too_small(&e, then, site, file_bytes(&e, site_bit(site), copies),
+		                      "Add disks there, or delete files and run distcloud trash purge; "
+		                      "distcloud site restore takes all disks of a site into use together");
+	map_free(then);
+	return text;
+}
+
+/* For a drain after which files have four copies. A third site is estimated even if it is dead, since the
+ * other two need twice the space then. Files that have not reached it yet still have their four copies. */
+static char *too_small_for_four(const struct estimate *e, uint16_t site)
+{
+	const struct map *map = catalog_map(e->h->catalog);
+	const bool heard = any_heard(e->h, e), growing = e->h->leader->jobs.moves.left.grow > 0;
+	struct map *then = map_copy(map, 0);
+	char *text = NULL;
+
+	then->servers = 0;
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (!ordered(e, s->id, s->site))
+			then->server[then->servers++] = *s;
+	if (map_has_four_copies(then) && !map_has_four_copies(map))
+		text = rooms_too_small(e, then, 0, growing ? SLOTS : heard ? SITES_WANTED : SITES_WANTED - 1,
+		                       "Add space there, delete files and run distcloud trash purge, or first "
+		                       "run distcloud policy set --copies 3 --accept-less-safety");
+	else if (map_has_four_copies(then) && heard)
+		text = rooms_too_small(e, then, site, SLOTS, advice);
+	map_free(then);
+	return text;
+}
+
+/* --- a drain --- */
+
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 {
 	struct estimate e = {.h = h, .server = server, .site = site};
+	const struct map_server *one = map_find_server(catalog_map(h->catalog), server);
 	const struct site_sum *own;
+	char *text;
 
-	if (!h->leader->elected || !h->leader->ready || !any_heard(h, &e))
+	if (!h->leader->elected || !h->leader->ready)
 		return NULL;
 	if ((server ? catalog_can_drain(h->catalog, server, DRAIN_CONFIRMED)
-	            : catalog_can_drain_site(h->catalog, site, DRAIN_CONFIRMED)) != STATUS_OK ||
-	    changes_shape(h, server, site))
+	            : catalog_can_drain_site(h->catalog, site, DRAIN_CONFIRMED)) != STATUS_OK)
 		return NULL;
 	count_data(&e);
+	text = too_small_for_four(&e, one ? one->site : site);
+	if (text || !any_heard(h, &e) || changes_shape(h, server, site))
+		return text;
 	count_space(&e);
-	own = &e.of[server ? map_find_server(catalog_map(h->catalog), server)->site : site];
+	own = &e.of[one ? one->site : site];
 	if (!own->weight)
 		return to_other_sites(&e);
 	if (own->leaves <= own->takes || !own->first)

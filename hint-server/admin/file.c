@@ -34,7 +34,7 @@ static void add_state(struct arena *a, struct text_list *list, const struct cata
 static void add_stale_runs(struct hint *h, struct arena *a, struct regular_file *o,
                            const struct catalog_inode *i)
 {
-	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
 	struct stale_map stale;
 
 	stale_init(&stale);
@@ -73,6 +73,7 @@ struct quorum_report file_quorum_report(struct hint *h, struct arena *a, const s
 static bool is_moving(struct hint *h, const struct catalog_inode *i)
 {
 	const uint32_t moved[SLOTS] = {i->fields.moved0, i->fields.moved1, i->fields.moved2};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
 	uint32_t last = slots_last_move(moved);
 	struct stale_map stale;
 	bool moving = false;
@@ -80,15 +81,18 @@ static bool is_moving(struct hint *h, const struct catalog_inode *i)
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	for (unsigned n = 0; n < stale.n && last > 0; n++)
-		for (unsigned k = 0; k < SITES_WANTED; k++)
-			moving |= moved[k] == last && (stale.runs[n].mask >> k & 1);
+		for (unsigned k = 0; k < SITES_WANTED; k++) {
+			const unsigned fourth = site[k] ? slots_in_site(site, site[k]) & ~SLOTS_STORED : 0;
+
+			moving |= moved[k] == last && stale.runs[n].mask & (1u << k | fourth);
+		}
 	stale_fini(&stale);
 	return moving;
 }
 
 static struct regular_file describe_data(struct hint *h, struct arena *a, const struct catalog_inode *i)
 {
-	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
 	struct regular_file o = {.home = arena_text(a, hint_site_name(h, site[0])), .epoch = i->fields.epoch,
 	                         .block_bytes = (uint64_t)1 << i->fields.block_shift, .map = i->fields.map,
 	                         .quorums = file_quorum_report(h, a, i), .moving = is_moving(h, i)};

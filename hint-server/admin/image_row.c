@@ -48,7 +48,7 @@ static const char *needed_by(struct hint *h, struct arena *a, uint64_t ino)
 static void add_durability(struct hint *h, struct arena *a, struct image_row *row,
                            const struct catalog_inode *i)
 {
-	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
 	struct catalog_group g;
 	struct catalog_log log;
 	const bool local = catalog_group_of(h->catalog, i->fields.ino, &g) && g.lag_ms;

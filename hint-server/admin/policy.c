@@ -1,5 +1,5 @@
-/* The operator's choice of what happens when one of two data sites is away, of compression, and of the times
- * of scrubs, rebuilds and the trash (catalog/placement/op_policy.c). */
+/* The operator's choice of what happens when one of two data sites is away, of copies, of compression, and of
+ * the times of scrubs, rebuilds and the trash (catalog/placement/op_policy.c). */
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 
@@ -128,5 +128,30 @@ bool policy_run_times(struct admin_call *call, const struct policy_request *in, 
 			change_time(h, POLICY_REBUILD_AFTER, in->rebuild_after_s, &out->rebuild_after_s);
 	if (in->has.trash_s)
 		out->changed |= change_time(h, POLICY_TRASH, in->trash_s, &out->trash_s);
+	return true;
+}
+
+/* All refusals come before the first proposal, so that a refused order changes nothing. */
+bool policy_run_copies(struct admin_call *call, const struct policy_request *in, struct cluster_policy *out)
+{
+	struct hint *h = call->ctx;
+	const bool four = in->copies == SLOTS, had_four = catalog_map(h->catalog)->four_copies;
+	char *text;
+
+	if (!four && in->copies != SITES_WANTED)
+		return admin_reject(call, STATUS_INVALID, "--copies is 3 or 4");
+	if (!hint_knows_sessions(h))
+		return reject_not_leader(call);
+	if (had_four && !four && !in->confirm)
+		return admin_reject(call, STATUS_NOT_PERMITTED,
+		                    "with three copies, one of two data sites has a single copy of a file, so "
+		                    "one machine's reboot leaves it in one site. To go back all the same, "
+		                    "repeat the command with --accept-less-safety");
+	if (four && !had_four && (text = four_copies_do_not_fit(h)))
+		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
+	if (!policy_run_times(call, in, out))
+		return false;
+	out->changed |= hint_set_copies(h, (uint8_t)in->copies) == STATUS_OK;
+	four_copies_describe(h, call->arena, four, out);
 	return true;
 }

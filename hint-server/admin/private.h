@@ -46,6 +46,10 @@ cert_revoke_handler certs_run_revoke;
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
  * for another reason. */
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
+/* Likewise before such a drain is undone in a third site, and before four copies are set. These also refuse
+ * while a core server that would get data is not heard. */
+char *third_site_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
+char *four_copies_do_not_fit(struct hint *h);
 
 /* --- drill.c --- */
 drill_handler drill_run;
@@ -73,6 +77,7 @@ uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is
 policy_handler policy_run;
 policy_compression_handler policy_run_compression;
 policy_times_handler policy_run_times;
+policy_copies_handler policy_run_copies;
 
 /* --- project.c, project_show.c --- */
 

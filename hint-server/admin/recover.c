@@ -64,6 +64,20 @@ static bool is_gone(const void *ctx, server_id_t id)
 	return !s || sess_lapsed(d->h, s) || loss_is_blank(ctx, id);
 }
 
+static bool is_named(const void *stale, server_id_t id)
+{
+	return stale_has_server(stale, id);
+}
+
+/* True if every block has a replica among the slots that are `left` which is not stale. */
+static bool has_current(slot_sets_t left, const struct catalog_layout *file, const struct stale_map *stale)
+{
+	const slot_sets_t unnamed = slots_left((struct map_layout){file->map, file->site}, is_named, stale);
+
+	return slot_sets_meet(slot_sets_without(left, stale_masks(stale, 0, BLOCK_ATTR)), unnamed) &&
+	       !(unnamed & slot_set(0));
+}
+
 /* The same for a file whose quorums vary. What is left of it can go on alone, or get a new disk beside it. */
 static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale)
 {
@@ -78,13 +92,31 @@ static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i
 		return refusal((unsigned[CONDITIONS]){0}, true);
 	if (slot_sets_meet(left, file.quorums))
 		return all_in_reach;
+	/* One of four replicas does not meet all usual quorums, but a clean file needs no recovery. */
+	if (slots_are_four(file.site) && i->fields.state & INODE_CLEAN && has_current(left, &file, stale))
+		return all_in_reach;
 	return NULL;
+}
+
+/* With four copies, a server that is gone leaves the other replica of its site whole. Returns such slots of
+ * a block that is worst off. */
+static unsigned whole_of_four(struct hint *h, const struct catalog_inode *i, struct map_layout l,
+                              const struct stale_map *stale)
+{
+	unsigned whole;
+
+	if (!slots_are_four(l.site) || (i->refill && stale->servers_n == 0))
+		return 0;
+	whole = (unsigned)__builtin_ctz(slots_left(l, is_gone, &(struct new_disks){h, i->fields.ino, stale}));
+	for (unsigned k = 0; k < SLOTS; k++)
+		whole &= ~((unsigned)stale_whole(stale, k) << k);
+	return whole;
 }
 
 static const char *report(struct hint *h, struct arena *a, struct file_loss *o, const struct catalog_inode *i)
 {
-	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	unsigned empty, whole = 0, n[CONDITIONS] = {0};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
+	unsigned empty, whole, n[CONDITIONS] = {0};
 	struct stale_map stale;
 	struct map *map;
 	const char *why;
@@ -98,8 +130,10 @@ static const char *report(struct hint *h, struct arena *a, struct file_loss *o, 
 	for (unsigned k = 0; k < map->servers; k++)
 		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
 			empty |= slots_in_site(site, map->server[k].site);
+	whole = whole_of_four(h, i, (struct map_layout){map, site}, &stale);
 	for (unsigned k = 0; k < SLOTS && site[k]; k++) {
-		enum replica_condition left = judge(h, map, site[k], empty >> k & 1);
+		enum replica_condition left =
+			whole >> k & 1 ? LEFT_WHOLE : judge(h, map, site[k], empty >> k & 1);
 		struct recover_replica *r = LIST_NEW(a, &o->replicas, .state = left);
 
 		n[left]++;

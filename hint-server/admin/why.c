@@ -23,9 +23,27 @@ static void describe_replica(struct hint *h, struct arena *a, struct why_replica
 		o->stale |= stale->runs[n].mask >> k & 1;
 }
 
+static bool is_down(const void *hint, server_id_t id)
+{
+	const struct sess *s = sessions_of_server(hint, id);
+
+	return !s || sess_lapsed(hint, s);
+}
+
+static void add_reachable(struct hint *h, struct arena *a, struct why_reply *o, struct map_layout l)
+{
+	const slot_sets_t left = slots_left(l, is_down, h);
+
+	o->has.reachable_in = true;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (slots_first_in_site(l.site, k) &&
+		    slot_sets_meet(left, slot_set(slots_in_site(l.site, l.site[k]))))
+			LIST_APPEND(a, &o->reachable_in, arena_text(a, hint_site_name(h, l.site[k])));
+}
+
 static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, const struct catalog_inode *i)
 {
-	const uint16_t site[SLOTS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
 	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), file_project(i->fields.ino));
 	struct stale_map stale;
 	struct map *map;
@@ -35,6 +53,8 @@ static void add_replicas(struct hint *h, struct arena *a, struct why_reply *o, c
 	if (catalog_map_get(h->catalog, i->fields.map, &map) == 0) {
 		for (unsigned k = 0; k < SLOTS && site[k]; k++)
 			describe_replica(h, a, LIST_NEW(a, &o->replicas, 0), map, &stale, k, site[k]);
+		if (slots_are_four(site))
+			add_reachable(h, a, o, (struct map_layout){map, site});
 		map_free(map);
 	}
 	stale_fini(&stale);

@@ -234,6 +234,8 @@ enum drain_word {
 
 /* What the map offers without one core server, or with server 0 without all of a site. */
 struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site);
+/* True if a core server there would end four copies. It stays drained until the operator undoes that. */
+bool catalog_is_third_site(const struct catalog *c, uint16_t site);
 bool catalog_drain_changes(uint8_t flags, enum drain_word word); /* of a core server with these flags */
 /* As op_drain would answer. */
 enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_word word);

@@ -28,6 +28,14 @@ const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES
 	return out;
 }
 
+const uint16_t *health_file_sites(struct hint *h, const struct catalog_inode *i, uint16_t out[SLOTS])
+{
+	struct catalog_layout file;
+
+	(void)catalog_layout(h->catalog, i, &file); /* without its map, these are the stored sites */
+	return memcpy(out, file.site, sizeof(file.site));
+}
+
 static bool is_revoked(const struct hint *h, server_id_t id)
 {
 	struct catalog_cert cert;
@@ -246,7 +254,7 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 		health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);
 		health_judge_trash(h, status, 0, files_max);
-		safety_judge(h, status);
+		safety_judge(h, status, files_max);
 		health_judge_notify(h, status);
 	}
 	problems_merge(status);

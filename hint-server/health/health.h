@@ -19,6 +19,19 @@ void health_judge(struct hint *h, struct cluster_status *status, unsigned files_
 const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
 /* The same without the remark that it was deleted. */
 const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES]);
+/* Returns `out`: the sites of the file's slots, with the fourth by its own map. */
+const uint16_t *health_file_sites(struct hint *h, const struct catalog_inode *i, uint16_t out[SLOTS]);
+
+/* --- four_copies.c --- */
+void four_copies_describe(struct hint *h, struct arena *a, bool set, struct cluster_policy *out);
+/* Adds the notices of a cluster that has four copies. */
+void four_copies_judge(struct hint *h, struct cluster_status *status);
+/* A sentence on whether `site` would survive the loss of a disk while the other one is away. Needs
+ * `files_growing`, and sets `files_exposed`. */
+const char *four_copies_judge_alone(struct hint *h, struct cluster_status *status, uint16_t site,
+                                    unsigned files_max);
+/* True if every block has a copy in that server's site without it, and without those that are down. */
+bool four_copies_can_spare(struct hint *h, const struct map_server *core);
 
 /* --- health_data.c --- */
 /* What follows the text of a problem to name an enum which_disk; "" for a server with one disk. */
@@ -78,7 +91,7 @@ void health_judge_scrubs(struct hint *h, struct cluster_status *status);
 /* --- safety.c --- */
 const char *safety_in(struct hint *h, uint64_t sites); /* what the next failure costs files in these sites */
 /* Adds "safety" to a status that has its "files", and the problems that it finds. */
-void safety_judge(struct hint *h, struct cluster_status *status);
+void safety_judge(struct hint *h, struct cluster_status *status, unsigned files_max);
 /* The problem of a link between two rooms. */
 void safety_judge_verdict(struct hint *h, struct cluster_status *status);
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to

@@ -48,7 +48,7 @@ static bool judge_page(struct hint *h, struct cluster_status *status, const stru
 	struct catalog_inode i;
 
 	if (p->block >= BLOCK_LOG || !catalog_inode(h->catalog, p->ino, &i) ||
-	    servers < 1u + (i.fields.site1 != 0) + (i.fields.site2 != 0))
+	    servers < slots_count(slots_used(health_file_sites(h, &i, (uint16_t[SLOTS]){0}))))
 		return false;
 	PROBLEM_ADD(status, PAGES_LOST, .ino = p->ino, .name = health_path(h, p->ino, path),
 	            .n = (p->block << i.fields.block_shift) + (uint64_t)p->page * PAGE_BYTES);

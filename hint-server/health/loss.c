@@ -51,6 +51,14 @@ bool loss_needs_two(struct hint *h, const struct catalog_inode *i, const struct 
 	       loss_next_older(stale, whole, &at, &run);
 }
 
+/* The fourth slot shares the flag of its site's other slot (trap F3). */
+static unsigned flagged_of_four(const struct catalog_inode *i, const uint16_t site[SLOTS])
+{
+	const unsigned pair = slots_in_site(site, sites_fourth(site));
+
+	return i->refill | (i->refill & pair ? pair : 0);
+}
+
 bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
 {
 	struct catalog_layout file;
@@ -67,6 +75,9 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
 	if (stale.servers_n > 0 && catalog_layout(h->catalog, i, &file))
 		lost = (i->unclean || i->recovering) &&
 		       !slot_sets_meet(on_old_disks(h, &file, i->fields.ino, &stale), file.quorums);
+	else if (catalog_layout(h->catalog, i, &file) && slots_are_four(file.site))
+		lost = (i->unclean || i->recovering) &&
+		       !slots_meet(~flagged_of_four(i, file.site), file.quorums);
 	else
 		lost = slots_count(empty) >= 2 && loss_needs_two(h, i, &stale, ~empty & SLOTS_STORED);
 	stale_fini(&stale);

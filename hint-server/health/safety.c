@@ -3,8 +3,18 @@
 #include "common/base/mem.h"
 #include "hint-server/health/health.h"
 
+#define FOUR_COPIES(part, without_site) \
+	"four copies, two in each of two sites: if one " part " fails, flushes still reach both sites; if a " \
+	"site fails, " without_site
+#define OTHER_GOES_ON "the other goes on alone with two copies; writes made meanwhile would be lost with it"
+#define FSYNC_WAITS "nothing is lost, and fsync waits until it is back"
+
 static const char *describe(struct map_safety n, bool go_on)
 {
+	if (n.copies == SLOTS && n.machines == SLOTS)
+		return go_on ? FOUR_COPIES("machine", OTHER_GOES_ON) : FOUR_COPIES("machine", FSYNC_WAITS);
+	if (n.copies == SLOTS)
+		return go_on ? FOUR_COPIES("disk", OTHER_GOES_ON) : FOUR_COPIES("disk", FSYNC_WAITS);
 	if (n.copies <= 1)
 		return n.copies ? "one copy: if this disk fails, everything is lost"
 		                : "no copy: there is no core server";
@@ -55,10 +65,15 @@ char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
 
 	if (!h->leader->ready || catalog_level(h->catalog) < LEVEL_QUORUMS || then.copies == 0)
 		return NULL;
+	if (one && now.copies == SLOTS && then.sites == 2 && then.copies < SLOTS)
+		return mem_printf("files would have three copies instead of four, and only one in %s",
+		                  hint_site_name(h, one->site));
+	if (one && now.copies == SLOTS && then.sites == 2 && then.machines < now.machines)
+		return mem_printf("both copies in %s would be on one machine", hint_site_name(h, one->site));
 	if (then.sites < now.sites || then.machines < now.machines || then.copies < now.copies)
 		return mem_printf("files would have %s", describe(then, go_on));
 	if (one && (now.sites == 2 ? !go_on : now.sites == 1 && now.machines == 2) &&
-	    evidence_silent(h, one, SILENT_AFTER))
+	    evidence_silent(h, one, SILENT_AFTER) && !four_copies_can_spare(h, one))
 		return mem_printf("core server %u does not answer, so until its files have moved, their "
 		                  "flushes would be confirmed on one %s", server,
 		                  now.sites == 2 ? "site" : "machine");
@@ -152,6 +167,8 @@ struct cluster_policy policy_describe(struct hint *h, struct arena *a, struct ca
 		FIELD_SET(&out, rebuild_after_s, policy.time[POLICY_REBUILD_AFTER].seconds);
 		FIELD_SET(&out, trash_s, policy.time[POLICY_TRASH].seconds);
 	}
+	if (catalog_level(h->catalog) >= LEVEL_FOUR_COPIES)
+		four_copies_describe(h, a, catalog_map(h->catalog)->four_copies, &out);
 	return out;
 }
 
@@ -160,10 +177,11 @@ struct cluster_policy policy_describe(struct hint *h, struct arena *a, struct ca
 static void judge_growth(struct hint *h, struct cluster_status *status)
 {
 	const struct moves *m = &h->leader->jobs.moves;
+	const bool gain_fourth = map_has_four_copies(catalog_map(h->catalog)) && !moves_have_four_copies(h);
 
-	FIELD_SET(status, files_growing, m->left.grow);
-	if (m->left.grow)
-		PROBLEM_ADD(status, FILES_GROWING, .n = m->left.grow);
+	FIELD_SET(status, files_growing, m->left.grow + (gain_fourth ? m->left.files : 0));
+	if (status->files_growing)
+		PROBLEM_ADD(status, FILES_GROWING, .n = status->files_growing);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
 	         catalog_may_grow(h->catalog))
 		PROBLEM_ADD(status, FILES_UNCOUNTED);
@@ -232,7 +250,19 @@ static char *sum_up(struct hint *h, struct map_safety n, const struct status_pro
 	                  first ? ". At present it is less: " : "", first ? first : "", caveat);
 }
 
-void safety_judge(struct hint *h, struct cluster_status *status)
+static void judge_four_copies(struct hint *h, struct cluster_status *status, unsigned files_max)
+{
+	uint16_t two[2];
+
+	four_copies_judge(h, status);
+	if (!catalog_two_sites(h->catalog, two) || is_away(h, two[0]) == is_away(h, two[1]))
+		return;
+	const char *outlook = four_copies_judge_alone(h, status, two[is_away(h, two[0])], files_max);
+
+	STATUS_SET_TEXT(status, status, safety, arena_printf(status->arena, "%s%s", status->safety, outlook));
+}
+
+void safety_judge(struct hint *h, struct cluster_status *status, unsigned files_max)
 {
 	const struct map_safety n = map_safety(catalog_map(h->catalog));
 	const char *caveat = votes_caveat(h, n, status->arena);
@@ -247,6 +277,8 @@ void safety_judge(struct hint *h, struct cluster_status *status)
 	text = sum_up(h, n, &status->problems, caveat);
 	STATUS_SET_TEXT(status, status, safety, text);
 	mem_free(text);
+	if (n.copies == SLOTS)
+		judge_four_copies(h, status, files_max);
 	add_narrow_projects(h, status, n.sites);
 	FIELD_SET(status, copies, n.copies);
 	FIELD_SET(status, machines, n.machines);

@@ -191,9 +191,28 @@ bool member_core_down(const struct monitor *m, const struct member *s)
 	                          : s->leader_misses || !monitor_led(m);
 }
 
+/* A fourth copy counts only once all files have it. */
 unsigned monitor_copies(const struct monitor *m)
 {
-	return m->summary.copies ? (unsigned)MIN(m->summary.copies, (uint64_t)SITES_WANTED) : SITES_WANTED;
+	const uint64_t most = m->summary.files_growing ? SITES_WANTED : SLOTS;
+
+	return m->summary.copies ? (unsigned)MIN(m->summary.copies, most) : SITES_WANTED;
+}
+
+/* True if the site's core servers, or those of them that are down, are on more than one machine. */
+static bool on_several_machines(const struct monitor *m, unsigned site, bool only_down)
+{
+	const char *first = NULL;
+
+	FOR_EACH_MEMBER(m, s) {
+		if (s->shown.kind != SERVER_CORE || s->shown.drained || s->shown.site != site ||
+		    (only_down && !member_core_down(m, s)))
+			continue;
+		if (first && (!*first || strcmp(first, s->machine) != 0))
+			return true;
+		first = s->machine;
+	}
+	return false;
 }
 
 /* With three sites or more a block has one replica in a site, with two up to two, and with one all three. */
@@ -207,15 +226,21 @@ unsigned monitor_replicas_down(const struct monitor *m)
 		sites += cores[s->shown.site]++ == 0;
 		down[s->shown.site] += member_core_down(m, s);
 	}
-	for (unsigned i = 0; i <= SITES_MAX; i++)
-		lost += MIN(down[i], sites >= SITES_WANTED ? 1 : SITES_WANTED + 1 - sites);
-	return MIN(lost, (unsigned)SITES_WANTED);
+	for (unsigned i = 0; i <= SITES_MAX; i++) {
+		if (m->summary.copies != SLOTS)
+			lost += MIN(down[i], sites >= SITES_WANTED ? 1 : SITES_WANTED + 1 - sites);
+		else if (down[i] > 1 && on_several_machines(m, i, false) && !on_several_machines(m, i, true))
+			lost++; /* the site's two copies are on different machines */
+		else
+			lost += MIN(down[i], 2u);
+	}
+	return MIN(lost, MAX(monitor_copies(m), (unsigned)SITES_WANTED));
 }
 
 unsigned monitor_replicas_left(const struct monitor *m)
 {
-	const unsigned behind = m->summary.files_lost ? 2 : m->summary.files_stale ? 1 : 0;
 	const unsigned copies = monitor_copies(m);
+	const unsigned behind = m->summary.files_lost ? MAX(copies - 1, 2u) : m->summary.files_stale ? 1 : 0;
 
 	return copies - MIN(copies, MAX(monitor_replicas_down(m), behind));
 }

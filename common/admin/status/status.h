@@ -208,6 +208,8 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, files_alone, JSON_KEY("files.alone"), OPTIONAL) \
 	X(NUMBER, files_growing, JSON_KEY("files.growing"), OPTIONAL) \
 	X(NUMBER, files_crowded, JSON_KEY("files.crowded"), OPTIONAL) \
+	X(NUMBER, files_exposed, JSON_KEY("files.exposed"), OPTIONAL, \
+	  DOC("with four copies, while a site is away: may not survive the loss of a disk in the other")) \
 	X(FLAG, partial, JSON_KEY("files.partial"), OPTIONAL, DOC("unexamined files may have more problems")) \
 	X(LIST(status_file), attention, JSON_KEY("files.attention"), OPTIONAL, DOC("the first 20")) \
 	X(OBJECT(io_rates), io, OPTIONAL) \
@@ -217,6 +219,7 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, copies, JSON_KEY("safety.copies"), OPTIONAL, DOC("of a new file, as are the next two")) \
 	X(NUMBER, machines, JSON_KEY("safety.machines"), OPTIONAL) \
 	X(NUMBER, sites, JSON_KEY("safety.sites"), OPTIONAL) \
+	X(TEXTS, two_copies_in, JSON_KEY("safety.two_copies_in"), OPTIONAL, DOC("the sites of four copies")) \
 	X(MAP(named_number), alone_by_site, JSON_KEY("safety.alone"), OPTIONAL, \
 	  DOC("the number of files that depend on each site")) \
 	X(MAP(site_project), narrow_projects, JSON_KEY("safety.narrow_projects"), OPTIONAL, \

@@ -331,6 +331,12 @@
 	  "the sites {name} and {other} differ only in case: if they are one location, its failure can " \
 	  "take two copies", \
 	  "if so, run distcloud leave on each machine of {other}, and join it again with --site {name}") \
+	X(COPIES_SHARE_MACHINE, "copies-share-machine", NOTICE, NOTHING, \
+	  "both copies in {name} are on one machine, so its reboot or loss is that of the site", \
+	  "add a second machine with a disk to {name}: distcloud invite") \
+	X(THIRD_SITE_UNUSED, "third-site-unused", NOTICE, NOTHING, \
+	  "the core servers of {name} get no data, since a third data site would end the four copies", \
+	  "for one copy in each of three sites, run distcloud site restore {name}; otherwise stop them") \
 	X(FEW_SITES, "few-sites", NOTICE, NOTHING, \
 	  "{detail}", \
 	  "") \

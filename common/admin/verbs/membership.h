@@ -23,6 +23,11 @@ SCHEMA(formatted_reply, FORMATTED_REPLY_FIELDS);
 ADMIN_VERB(formatted, "formatted", no_fields, formatted_reply);
 
 /* Drains one core server or all of a site, or undoes that. `confirm` accepts that files become less safe. */
+#define THIRD_SITE_EFFECT \
+	"a third data site ends the four copies: each file gets one copy in each of three sites, and keeps " \
+	"its four until the new site has all its blocks"
+
+/* `confirm` accepts less safety for a drain, and THIRD_SITE_EFFECT for its undoing. */
 #define DRAIN_REQUEST_FIELDS(X) \
 	X(ID, server, OPTIONAL) X(TEXT, site, OPTIONAL) X(FLAG, drain, DEFAULTED) X(FLAG, confirm, DEFAULTED)
 SCHEMA(drain_request, DRAIN_REQUEST_FIELDS);

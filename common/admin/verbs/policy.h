@@ -20,6 +20,9 @@ SCHEMA_ENUM(compression_policy, COMPRESSION_POLICY_UNKNOWN, COMPRESSION_POLICIES
 	X(FLAG, applies, DOC("exactly two sites have core servers")) \
 	X(ENUM(compression_policy), compression, DEFAULTED) \
 	POLICY_TIME_FIELDS(X) \
+	X(NUMBER, copies, OPTIONAL, DOC("3 or 4, as it is set; from level 29 on")) \
+	X(FLAG, copies_apply, OPTIONAL, DOC("exactly two sites have core servers, at least two each")) \
+	X(TEXT, copies_obstacle, OPTIONAL, DOC("why four copies are set, but have no effect")) \
 	X(FLAG, changed, OPTIONAL, DOC("not in the status"))
 SCHEMA(cluster_policy, CLUSTER_POLICY_FIELDS);
 
@@ -28,15 +31,18 @@ SCHEMA(cluster_policy, CLUSTER_POLICY_FIELDS);
 	X(TEXT, alone, OPTIONAL) \
 	X(TEXT, prefer, OPTIONAL) \
 	X(TEXT, compression, OPTIONAL, STRICT) \
-	POLICY_TIME_FIELDS(X)
+	POLICY_TIME_FIELDS(X) \
+	X(NUMBER, copies, OPTIONAL, STRICT) \
+	X(FLAG, confirm, OPTIONAL) /* of fewer copies */
 SCHEMA(policy_request, POLICY_REQUEST_FIELDS);
 
-/* The first reads only `alone` and `prefer`, the second also `compression`, and the third all. They are three
- * verbs because an older leader would ignore a key that it does not know. */
+/* The first reads only `alone` and `prefer`, the second also `compression`, the third also the times, and the
+ * last all. They are several verbs because an older leader would ignore a key that it does not know. */
 ADMIN_VERB(policy, "policy", policy_request, cluster_policy, .level = LEVEL_QUORUMS);
 ADMIN_VERB(policy_compression, "policy-compression", policy_request, cluster_policy,
            .level = LEVEL_COMPRESSION);
 ADMIN_VERB(policy_times, "policy-times", policy_request, cluster_policy, .level = LEVEL_POLICY_TIMES);
+ADMIN_VERB(policy_copies, "policy-copies", policy_request, cluster_policy, .level = LEVEL_FOUR_COPIES);
 
 #define PAUSE_REQUEST_FIELDS(X) X(NUMBER, seconds, DEFAULTED) /* 0 ends the pause */
 SCHEMA(pause_request, PAUSE_REQUEST_FIELDS);

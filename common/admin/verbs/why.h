@@ -35,6 +35,7 @@ SCHEMA(why_project, WHY_PROJECT_FIELDS);
 	X(FLAG, lost_two_disks, DEFAULTED) \
 	X(LIST(why_replica), replicas, OPTIONAL) X(INLINE(quorum_report), quorums, OPTIONAL) \
 	X(FLAG, goes_on, OPTIONAL) X(FLAG, crowded, OPTIONAL) \
+	X(TEXTS, reachable_in, OPTIONAL, DOC("with four copies: the sites whose servers have each block")) \
 	X(OBJECT(why_server), holder, OPTIONAL, DOC("of the exclusive lease")) \
 	X(OBJECT(why_server), lost_by, OPTIONAL, DOC("it had the lease when its session ended")) \
 	X(NUMBER, recovered_in_ms, OPTIONAL, DOC("in the background, at the latest")) \

@@ -25,7 +25,7 @@ static uint32_t weight_of(uint64_t total)
 	return (uint32_t)MIN(MAX(gib, (uint64_t)1), (uint64_t)UINT32_MAX);
 }
 
-enum status map_enter(struct catalog *c, const struct server_record *s)
+static enum status map_enter(struct catalog *c, const struct server_record *s)
 {
 	const struct map_server *old = map_find_server(c->map, s->id);
 	uint32_t weight = weight_of(s->total);
@@ -128,6 +128,24 @@ static void leave_map(struct catalog *c, const struct map_server *s)
 	next->servers--;
 	next->version++;
 	map_publish(c, next);
+}
+
+bool catalog_is_third_site(const struct catalog *c, uint16_t site)
+{
+	return map_has_four_copies(c->map) && map_site_servers(c->map, site) == 0;
+}
+
+/* A disk that is merely started in the witness's site must not draw a copy of every file to it. */
+enum status map_register(struct catalog *c, struct server_record *s)
+{
+	const struct map_server *old = map_find_server(c->map, s->id);
+
+	if (!catalog_is_third_site(c, s->site))
+		return map_enter(c, s);
+	s->flags |= CATALOG_SERVER_DRAINED;
+	if (old) /* it has come back with a new disk, in another site */
+		leave_map(c, old);
+	return STATUS_OK;
 }
 
 bool catalog_drain_changes(uint8_t flags, enum drain_word word)

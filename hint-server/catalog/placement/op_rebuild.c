@@ -115,10 +115,13 @@ static enum status begin(struct catalog *c, const struct server_record *s)
 	return drain_server(c, s->id, DRAIN_SAFE, CATALOG_SERVER_GIVEN_UP);
 }
 
+/* If its site was given up for four copies meanwhile, the drain becomes the operator's. */
 static enum status back(struct catalog *c, const struct server_record *s)
 {
+	const enum drain_word word = catalog_is_third_site(c, s->site) ? DRAIN_SAFE : DRAIN_UNDO;
+
 	rebuild_reset(c, s->id);
-	return s->flags & CATALOG_SERVER_GIVEN_UP ? drain_server(c, s->id, DRAIN_UNDO, 0) : STATUS_OK;
+	return s->flags & CATALOG_SERVER_GIVEN_UP ? drain_server(c, s->id, word, 0) : STATUS_OK;
 }
 
 static enum status done(struct catalog *c, struct server_record *s)

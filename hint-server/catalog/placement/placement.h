@@ -17,8 +17,8 @@ void balance_at_once(struct catalog *c, uint64_t map); /* moves by that version 
 /* --- op_drain.c --- */
 
 /* Puts the server into the map: a new version, unless it is there with the same data, or is drained.
- * NO_SPACE. */
-enum status map_enter(struct catalog *c, const struct server_record *s);
+ * In a third site beside four copies it marks *s as drained instead. NO_SPACE. */
+enum status map_register(struct catalog *c, struct server_record *s);
 /* As op_drain. `mark`: the flags that say who has drained it. */
 enum status drain_server(struct catalog *c, server_id_t id, enum drain_word word, uint8_t mark);
 

@@ -323,7 +323,7 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 	if (status == STATUS_OK && op->kind == SERVER_CORE) {
 		r->named = machine_store(c, s.id, op->machine) || op->receipt_key;
 		receipt_key_store(c, s.id, op->receipt_key);
-		status = map_enter(c, &s);
+		status = map_register(c, &s);
 	}
 	if (status == STATUS_NO_SESSION)
 		r->start = s.start;

@@ -124,6 +124,7 @@ static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struc
 {
 	const struct map *map = catalog_map(h->catalog);
 	const struct map_safety now = map_safety_in(map, sites), left = map_safety_in(then, sites);
+	const struct map_server *machines[SITES_WANTED];
 
 	if (!(sites >> (p->first->site - 1) & 1))
 		return true;
@@ -134,6 +135,10 @@ static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struc
 	/* The site has several replicas of a block, and has to keep them. */
 	if (map_site_servers(then, p->first->site) < SITES_WANTED + 1 - now.sites)
 		return false;
+	/* The site's other copy of each block keeps flushes in both sites. */
+	if (now.copies == SLOTS && moves_have_four_copies(h) &&
+	    (map_site_machines(map, p->first->site, machines) > 1 || dead_with_replicas(h, p) == 1))
+		return true;
 	/* Flushes that wait for a dead disk go on without it once it is drained. */
 	if (now.sites == 2)
 		return catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2;

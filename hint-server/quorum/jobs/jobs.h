@@ -202,6 +202,7 @@ void moves_reset(struct hint *h);                            /* the search begin
 nsec_t moves_tick(struct hint *h, nsec_t now);
 void moves_placed(struct hint *h, uint64_t map);             /* a file is placed by this map now */
 bool moves_done(const struct hint *h);                       /* no file has to leave a core server */
+bool moves_have_four_copies(const struct hint *h); /* the map has them, and no file still has to get them */
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_move */
 struct setback moves_obstacle(struct hint *h, uint64_t ino); /* why no access server gets the file */
 

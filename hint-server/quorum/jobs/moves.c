@@ -41,6 +41,13 @@ bool moves_done(const struct hint *h)
 	return h->leader->jobs.moves.map_left == catalog_map(h->catalog)->version;
 }
 
+/* Files that leave a drained server are not counted as growing, though they may gain a copy too. */
+bool moves_have_four_copies(const struct hint *h)
+{
+	return map_has_four_copies(catalog_map(h->catalog)) && h->leader->jobs.moves.left.grow == 0 &&
+	       (moves_done(h) || !catalog_may_grow(h->catalog));
+}
+
 /* A move under an older map has ended, or a file that an older map places got its first name. A walk by the
  * newest map may have passed it already, and found nothing to move: so walk again. */
 void moves_placed(struct hint *h, uint64_t map)

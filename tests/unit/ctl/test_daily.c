@@ -109,9 +109,8 @@ Test(machines, an_ipv6_address_is_the_same_in_every_spelling)
 }
 
 /* `which`: a bit for each line. */
-static bool may_stop(const char *const *lines, unsigned machines, unsigned which, const char *words)
+static bool may_stop_in(const struct cluster_status *status, unsigned which, const char *words)
 {
-	struct cluster_status *status = status_of(lines, machines);
 	struct server_list stopped = {0};
 	char *why;
 	bool ok;
@@ -123,6 +122,11 @@ static bool may_stop(const char *const *lines, unsigned machines, unsigned which
 	cr_assert_not_null(strstr(why, words), "%s", why);
 	mem_free(why);
 	return ok;
+}
+
+static bool may_stop(const char *const *lines, unsigned machines, unsigned which, const char *words)
+{
+	return may_stop_in(status_of(lines, machines), which, words);
 }
 
 Test(may_stop, servers_are_judged_together)
@@ -204,6 +208,30 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	keep_problems(status, 2);
 	add_problem(status, "core-full", 21);
 	cr_assert_not(core_may_stop(status, 21), "it only waits for room");
+}
+
+Test(may_stop, four_copies_spare_one_machine_once_all_files_have_them)
+{
+	static const char *const cores[] = {
+		"11 core a 10.1.0.1:7100 a1", "12 core a 10.1.0.1:7101 a1", "21 core a 10.1.0.2:7100 a2",
+		"31 core b 10.2.0.1:7100 b1", "32 core b 10.2.0.1:7101 b1", NULL,
+	};
+	struct cluster_status *status = status_of(cores, 3);
+
+	status->copies = 4;
+	LIST_APPEND(status->arena, &status->two_copies_in, "a");
+	LIST_APPEND(status->arena, &status->two_copies_in, "b");
+	cr_assert(may_stop_in(status, 0x03, "flushes still reach both sites"));
+	cr_assert(may_stop_in(status, 0x08, "flushes still reach both sites"));
+	cr_assert(may_stop_in(status, 0x05, "fsync waits"));
+	cr_assert(may_stop_in(status, 0x18, "both copies in b"));
+	cr_assert_not(may_stop_in(status, 0x09, "one site at a time"));
+	add_problem(status, "files-growing", 0);
+	status->problems.at[0]->about = ABOUT_PLACEMENT;
+	cr_assert_not(may_stop_in(status, 0x03, "files-growing"));
+	keep_problems(status, 0);
+	add_problem(status, "blocks-stale", 0);
+	cr_assert_not(may_stop_in(status, 0x03, "blocks-stale"));
 }
 
 #define HEAD                                                                                                   \

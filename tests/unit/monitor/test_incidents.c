@@ -95,3 +95,21 @@ Test(incident, so_does_a_dead_site)
 	break_connections(4);
 	expect_cause(4, "nara did not answer.");
 }
+
+/* Servers 1 and 2 share a machine, and so do all of nara. */
+Test(incident, a_machine_takes_one_of_four_copies_unless_it_is_the_only_one_of_its_site)
+{
+	m.summary.copies = 4;
+	for (server_id_t id = 1; id <= SERVERS; id++)
+		member[id].machine[0] = "aabccc"[id - 1];
+	cr_assert_eq(monitor_replicas_left(&m), 4);
+	member[1].heard = member[2].heard = 0;
+	cr_assert_eq(monitor_replicas_left(&m), 3);
+	m.summary.files_growing = 1;
+	cr_assert_eq(monitor_replicas_left(&m), 2);
+	m.summary.files_growing = 0;
+	member[4].heard = member[5].heard = 0;
+	cr_assert_eq(monitor_replicas_left(&m), 1);
+	member[3].heard = 0;
+	cr_assert_eq(monitor_replicas_left(&m), 0);
+}

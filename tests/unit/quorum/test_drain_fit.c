@@ -1,4 +1,5 @@
-/* A drain that cannot fit is refused with the figures, and no other one is. */
+/* A drain that cannot fit is refused with the figures, and no other one is. The same goes for the ways to
+ * and from four copies, whose status is tested here too. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -12,7 +13,7 @@
 #define GIB ((uint64_t)1 << 30)
 
 static struct rig g;
-static char answer[1000];
+static char answer[1 << 16];
 
 static uint16_t order(const char *verb, const char *json)
 {
@@ -163,4 +164,168 @@ Test(drain_fit, an_earlier_drain_counts_until_it_has_ended)
 	cr_assert_eq(drain(0), STATUS_OK, "%s", answer);
 	cr_assert_eq(drain(1), STATUS_NO_SPACE);
 	cr_assert(strstr(answer, "at least 800.0 GiB"), "%s", answer);
+}
+
+/* --- four copies --- */
+
+#define THIRD 4 /* the core server in site d */
+#define EXPECT_ORDER(verb, json, status, words) \
+	cr_assert(order(verb, json) == (status) && strstr(answer, words), "%s", answer)
+
+static const char *const rooms_and_d[CORES] = {"nara", "nara", "b", "b", "d"};
+static const char set_four[] = "{\"copies\": 4}";
+static const char give_up_d[] = "{\"site\": \"d\", \"drain\": true, \"confirm\": true}";
+
+static struct catalog *leaders_catalog(void)
+{
+	return hint_catalog(g.node[rig_leader(&g)].hint);
+}
+
+static void rooms_hold(uint64_t each_in_nara, uint64_t each_in_b)
+{
+	for (unsigned i = 0; i < THIRD; i++)
+		holds(i, i < 2 ? each_in_nara : each_in_b);
+}
+
+static void start_rooms(void)
+{
+	start(rooms_and_d, alike);
+	cr_assert_eq(order("drain", give_up_d), STATUS_OK, "%s", answer);
+}
+
+static void silence(unsigned core)
+{
+	g.client[core].beating = false;
+	rig_run(&g, 6 * NSEC_SEC);
+}
+
+Test(drain_fit, a_refused_number_of_copies_changes_nothing)
+{
+	start_rooms();
+	g.client[3].total = 500 * GIB;
+	rooms_hold(600 * GIB, 300 * GIB);
+	EXPECT_ORDER("policy-copies", "{\"copies\": 260, \"trash_s\": 9}", STATUS_INVALID, "3 or 4");
+	EXPECT_ORDER("policy-copies", "{\"copies\": 4, \"trash_s\": 9}", STATUS_NO_SPACE,
+	             "about 600.0 GiB, and b can hold two copies of only 464.9 GiB");
+	rooms_hold(460 * GIB, 230 * GIB);
+	EXPECT_ORDER("policy-copies", "{\"copies\": 4, \"alone\": \"x\"}", STATUS_INVALID, "--alone");
+	cr_assert_eq(catalog_copies(leaders_catalog()), 3);
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK, "%s", answer);
+	EXPECT_ORDER("policy-copies", "{\"copies\": 3, \"trash_s\": 9}", STATUS_NOT_PERMITTED, "less-safety");
+	cr_assert_eq(catalog_copies(leaders_catalog()), 4);
+	cr_assert_not(catalog_policy(leaders_catalog()).time[POLICY_TRASH].set);
+	cr_assert_eq(order("policy-copies", "{\"copies\": 3, \"confirm\": true}"), STATUS_OK);
+	silence(1);
+	EXPECT_ORDER("policy-copies", set_four, STATUS_NO_SPACE, "core server 101 is not heard");
+}
+
+Test(drain_fit, a_third_site_needs_space_and_a_confirmation)
+{
+	start_rooms();
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "distcloud site restore d");
+	g.client[THIRD].total = 500 * GIB;
+	holds(THIRD, 0);
+	rooms_hold(470 * GIB, 470 * GIB);
+	EXPECT_ORDER("drain", "{\"site\": \"d\", \"confirm\": true}", STATUS_NO_SPACE,
+	             "about 470.0 GiB, and d can hold a copy of only 464.9 GiB");
+	rooms_hold(460 * GIB, 460 * GIB);
+	EXPECT_ORDER("drain", "{\"site\": \"d\"}", STATUS_NOT_PERMITTED, "unconfirmed");
+	EXPECT_ORDER("drain", "{\"server\": 104}", STATUS_NOT_PERMITTED, "unconfirmed");
+	cr_assert_eq(order("drain", "{\"server\": 104, \"confirm\": true}"), STATUS_OK, "%s", answer);
+	EXPECT_ORDER("policy", "{}", STATUS_OK, "exactly two data sites, and the cluster has 3");
+}
+
+Test(drain_fit, the_way_back_to_four_copies_is_estimated_also_if_the_third_site_is_dead)
+{
+	start(rooms_and_d, alike);
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	rooms_hold(470 * GIB, 470 * GIB);
+	holds(THIRD, 940 * GIB);
+	EXPECT_ORDER("drain", give_up_d, STATUS_NO_SPACE, "about 940.0 GiB, and nara can hold two copies");
+	silence(THIRD);
+	EXPECT_ORDER("drain", give_up_d, STATUS_NO_SPACE, "about 940.0 GiB, and nara can hold two copies");
+	rooms_hold(460 * GIB, 460 * GIB);
+	EXPECT_ORDER("drain", give_up_d, STATUS_OK, "files would have four copies");
+}
+
+Test(drain_fit, a_dead_disk_of_four_copies_costs_nothing_while_its_site_has_two_others)
+{
+	start((const char *const[CORES]){"nara", "nara", "b", "b", "b"}, alike);
+	cr_assert_eq(order("policy-copies", "{\"copies\": 4, \"alone\": \"wait\"}"), STATUS_OK);
+	silence(4);
+	cr_assert_eq(drain(4), STATUS_OK, "%s", answer);
+	EXPECT_ORDER("drain", "{\"server\": 103, \"drain\": true, \"confirm\": true}", STATUS_OK,
+	             "three copies instead of four, and only one in b");
+	EXPECT_ORDER("policy", "{}", STATUS_OK, "b has only one core server");
+}
+
+static uint64_t create_file(const char *name)
+{
+	struct msg m = {.type = MSG_TYPE_op_create};
+
+	m.op_create.dir = FILE_ROOT;
+	m.op_create.name = span_of(name);
+	m.op_create.mode = S_IFREG | 0644;
+	m.op_create.block_shift = 22;
+	cr_assert_eq(rig_call(&g, OPERATOR, &m, 30 * NSEC_SEC)->r_inode.status, STATUS_OK);
+	return g.client[OPERATOR].reply.r_inode.ino;
+}
+
+/* Takes the lease, and gives it back with the last replica in that site stale. */
+static void write_without(uint64_t ino, uint16_t site, bool clean)
+{
+	struct msg m = {.type = MSG_TYPE_op_lease, .op_lease = {.ino = ino, .mode = LEASE_EXCLUSIVE}};
+	uint8_t bytes[STALE_RUN_BYTES];
+	struct catalog_layout file;
+	struct catalog_inode i;
+	struct stale_map stale;
+	unsigned slot = SLOTS - 1;
+
+	cr_assert_eq(rig_call(&g, OPERATOR, &m, NSEC_SEC)->r_lease.status, STATUS_OK);
+	cr_assert(catalog_inode(leaders_catalog(), ino, &i) && catalog_layout(leaders_catalog(), &i, &file));
+	while (slot > 0 && file.site[slot] != site)
+		slot--;
+	stale_init(&stale);
+	cr_assert_eq(stale_add(&stale, 0, 0, slot, slot_subsets(SLOTS_ALL)), 0);
+	stale_encode(&stale, bytes);
+	stale_fini(&stale);
+	m = (struct msg){.type = MSG_TYPE_op_release,
+	                 .op_release = {.ino = ino, .epoch = i.fields.epoch, .clean = clean}};
+	m.op_release.stale = (struct span){bytes, sizeof(bytes)};
+	cr_assert_not_null(rig_call(&g, OPERATOR, &m, NSEC_SEC));
+}
+
+Test(drain_fit, a_site_that_is_alone_tells_whether_it_survives_the_loss_of_a_disk)
+{
+	uint64_t ino;
+
+	start_rooms();
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	ino = create_file("file");
+	create_file("clean");
+	write_without(ino, 1, true);
+	silence(0);
+	silence(1);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "Every file would survive the loss of a disk in b");
+	write_without(ino, 2, true);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "1 file may not yet survive the loss of a disk in b");
+	write_without(create_file("unclean"), 1, false);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "2 files may not yet survive");
+	silence(2);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "No further disk may fail in b");
+	EXPECT_ORDER("recover", "{\"path\": \"/clean\", \"accept_loss\": false}", STATUS_OK, "nothing of it");
+	cr_assert(order("recover", "{\"path\": \"/file\", \"accept_loss\": false}") == STATUS_OK &&
+	          !strstr(answer, "nothing of it"));
+}
+
+Test(drain_fit, a_file_that_still_has_three_copies_may_not_survive_that)
+{
+	start_rooms();
+	create_file("file");
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "At present it is less: 1 file is not yet as safe");
+	silence(0);
+	silence(1);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "1 file may not yet survive");
 }
