@@ -5,7 +5,7 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 
 usage: how_to.py BINDIR DIRECTORY PAGE
 
-PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, speed-up-commits,
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, speed-up-commits, set-up-two-rooms,
       use-a-large-host, roll-a-guest-back, which goes on with clone-a-template, or bring-guests-in, which goes on with back-up-a-guest
 """
 
@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install import cities as world
 from lab.install.administering import state, stop
 from lab.install.bootstrapped import FOURTH, SITES, lose
-from lab.install.cities import Writer, expect
+from lab.install.cities import Writer, expect, tokens_in
 from lab.install.commit_recipes import speed_up_commits
 from lab.install.further_access import use_a_large_host
 from lab.install.page_reader import IMAGES, Reader, mount_disk
@@ -260,11 +260,38 @@ def bring_in_and_back_up(reader):
     expect("guest_backups" not in second.json("status"), "the cluster still watches the job")
 
 
+def set_up_two_rooms(reader):
+    """Afterwards a third site joins, which has to be confirmed, and leaves again."""
+    first, second, _, fourth, _ = (reader.install(name, address) for name, address in (
+        ("st1", "192.0.2.10"), ("st2", "198.51.100.10"), ("st3", "192.0.2.11"), ("st4", "198.51.100.11"), ("witness", FOURTH)))
+    bootstrap, *joins = reader.page.take("1.")
+    for step, token in zip(joins, tokens_in(reader.hosts[bootstrap.place].run(bootstrap.commands)), strict=True):
+        reader.hosts[step.place].run(step.commands.replace("TOKEN", token))
+    reader.store(first, "web")
+    writer = Writer(first, "w")
+    reader.follow("2.")
+    reader.repeat("2.", "st3", fourth, {"osaka": "nara"})
+    reader.follow("3.", "4.")
+    first.soon_says("distcloud machine ok-to-stop st2", "yes: ", "flushes still reach both sites")
+
+    third = reader.install("st5", "203.0.113.10")
+    join = f"distcloud join {first.invite()} --site kyoto"
+    third.says(join, "ends the four copies", "--yes", well=(1, 2))
+    reader.follow("4.")
+    third.run(f"{join} --yes")
+    first.soon_says("distcloud status", "health:   healthy", "three copies in three sites")
+    third.says("distcloud leave --accept-less-safety", "has left")
+    writer.finish(second)
+    reader.follow("4.")
+    for host in (fourth, second):
+        reader.compare_disk(host, "core", "/srv/distcloud")
+
+
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
                "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore,
                "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up,
-               "speed-up-commits": speed_up_commits, "use-a-large-host": use_a_large_host}
+               "speed-up-commits": speed_up_commits, "use-a-large-host": use_a_large_host, "set-up-two-rooms": set_up_two_rooms}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)
     reader.page.check_all_taken()
