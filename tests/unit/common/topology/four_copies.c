@@ -84,7 +84,7 @@ Test(four_copies, flags_that_are_unknown_empty_or_cut_short_are_refused)
 
 static bool has_two_apart(const struct map *m, const server_id_t server[SLOTS], uint16_t site)
 {
-	const struct map_server *here[SLOTS];
+	const struct map_server *here[SLOTS] = {0};
 	unsigned n = 0;
 
 	for (unsigned k = 0; k < SLOTS; k++)
