@@ -11,6 +11,7 @@ The guest has no operating system: QEMU's monitor writes to its disks. proxmox.p
 import os
 import shutil
 import sys
+import uuid
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install import cities as world, further_access
@@ -35,7 +36,7 @@ def set_up(hosts):
         host.write("/root/.ssh/authorized_keys", key)
         host.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in hosts))
         host.write("/etc/libvirt/qemu.conf", 'cgroup_controllers = [ ]\nnamespaces = [ ]\nsecurity_driver = "none"\nmax_core = 0\n')
-        host.run("echo 'host_uuid_source = \"machine-id\"' >>/etc/libvirt/libvirtd.conf; "
+        host.run(f"echo 'host_uuid = \"{uuid.uuid4()}\"' >>/etc/libvirt/libvirtd.conf; "
                  "install -D /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud; "
                  f"printf '[server access]\\nnbd = yes\\nnbd_group = libvirt-qemu\\n' >>{CONFIG}; "
                  "systemctl reload distcloud@access; systemctl restart libvirtd")
