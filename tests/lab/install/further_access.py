@@ -57,7 +57,8 @@ def one_hangs(host):
 
 
 def slips(host):
-    host.run(f"sed /^nbd_directory/d {CONFIG} >/root/one.conf; printf '[server access]\\nnbd = yes\\n' >>/root/one.conf")
+    host.run(f"sed /^nbd_directory/d {CONFIG} >/root/one.conf; grep -qxF '[server access]' /root/one.conf || "
+             "printf '[server access]\\nnbd = yes\\n' >>/root/one.conf")
     host.says("distcloud check /root/one.conf", "an nbd_directory of its own", well=(2,))
     host.run(f"sed -i '/^access2 = /a access3 = 20019 /datastore3' {CONFIG}")
     host.soon_says("distcloud quorate", "yes: ", "access server 20019 (distcloud@access3) does not run")
