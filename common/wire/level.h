@@ -70,7 +70,9 @@
 
 /* 0.5.0 */
 #define LEVEL_DATA_DIRECTORY 29 /* a core server keeps its data apart from its journal and index */
+#define LEVEL_DISK_CLASSES 29   /* disks and projects have classes, and placement prefers a project's */
 #define LEVEL_FAILED_DISK 29    /* a core server's last report has `failed_disk` */
+#define LEVEL_FENCED 29         /* the leader answers whether a machine is fenced */
 #define LEVEL_FOUR_COPIES 29    /* a map can give each of two sites two replicas: map_slots() */
 #define LEVEL_LARGE_HOSTS 29    /* an access server's report has `saturation` and `group` */
 #define LEVEL_HELD_SIZES 29     /* an access server tells the sizes of the files that it holds */
