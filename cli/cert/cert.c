@@ -245,7 +245,7 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 		done = "it is revoked, but can connect in the clear until distcloud cert demand";
 	else if (view && cert_lookup(view, id)->vote)
 		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA "
-		       "(how-to/replace-the-ca.md in the manual)";
+		       "(how-to/keys.md in the manual)";
 	return conclude(c, view, done);
 }
 

@@ -83,7 +83,7 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 	if (recorded && !signing.done)
 		fail("no hint server that answers has the CA's key; distcloud cert show says which "
 		     "ones do not answer. If the key is lost, replace the CA "
-		     "(how-to/replace-the-ca.md in the manual)");
+		     "(how-to/keys.md in the manual)");
 	return signing.done;
 }
 

@@ -57,7 +57,7 @@ bool cert_set_aside_ca_key(const char *dir)
 	if (good)
 		ctl_warn("%s was damaged, and is kept as %s. The server gets the CA's key from another "
 		         "voter; if there is none, replace the CA "
-		         "(how-to/replace-the-ca.md in the manual)", from, to);
+		         "(how-to/keys.md in the manual)", from, to);
 	mem_free(from);
 	mem_free(to);
 	return good;

@@ -167,7 +167,7 @@ def nothing_is_left(host):
 
 
 def uninstall(reader, first, third):
-    reader.page = Page("how-to/uninstall")
+    reader.page = Page("how-to/shrink#Uninstall")
     third.says("apt-get -y purge distcloud", "servers run on this machine", well=(100,))
     third.says("distcloud leave --accept-less-safety", "has left")
     expect(not third.run("systemctl list-units --failed --no-legend 'distcloud@*'"), "a service of the machine stays failed")
@@ -199,7 +199,7 @@ class Systems:
         self.system = Rooms().keep(image, f"{cities.directory}/system")
 
     def test(self, cities):
-        reader = Reader(cities, "reboot-a-machine")
+        reader = Reader(cities, "restart-a-server#Reboot a machine")
         reader.install = lambda name, address: reader.hosts.setdefault(name, Container(cities, name, address, self.system))
         try:
             first, second, third = hosts = reader.cluster()

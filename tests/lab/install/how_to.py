@@ -258,6 +258,7 @@ def bring_in_and_back_up(reader):
     expect([job["state"] for job in second.json("status")["guest_backups"]["list"]] == ["ok"], "the cluster has no result")
     reader.follow("End the job")
     expect("guest_backups" not in second.json("status"), "the cluster still watches the job")
+    reader.page.take("Export a disk")   # snapshots/snapshots.py tests exports
 
 
 def set_up_two_rooms(reader):

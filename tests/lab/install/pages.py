@@ -31,12 +31,17 @@ def shows(shown, said):
 
 
 class Page:
-    """A step's place is the last one that the page has named before it, as in "on `st1`" or "in the `first` terminal"."""
+    """A step's place is the last one that the page has named before it, as in "on `st1`" or "in the `first` terminal".
+
+    A name such as "how-to/shrink#Uninstall" stands for that section alone, and its subsections count as sections."""
 
     def __init__(self, name):
+        name, _, heading = name.partition("#")
         self.name, self.steps, self.taken, self.xml = f"docs/{name}.md", [], set(), []
         with open(os.path.join(folders.SOURCE, self.name)) as f:
             text = f.read()
+        if heading:
+            text = text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0].replace("\n### ", "\n## ")
         section = place = None
         for part in PARTS.finditer(text):
             if part["stray"]:

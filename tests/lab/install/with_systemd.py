@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three containers with systemd and the package follow the pages reboot-a-machine.md and uninstall.md. In between all are
+"""Three containers with systemd and the package reboot by restart-a-server.md and uninstall by shrink.md. In between all are
 switched off with unsynced data, and disk replace ends a core server that hangs on its disk. Core servers offer the local hop
 from their sandbox.
 

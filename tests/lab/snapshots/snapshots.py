@@ -268,8 +268,8 @@ def shortened(cluster):
         disk.scribble(3)
         disk.take(day)
         export(cluster, disk, day, since, backups)
-    how_to = read(f"{folders.SOURCE}/docs/how-to/export-a-disk.md").decode()
-    recipe = re.search(r"(?s)## Shorten a chain.*?    cd /backup/101\n(.*?)\n\n", how_to)[1]
+    how_to = read(f"{folders.SOURCE}/docs/how-to/back-up-a-guest.md").decode()
+    recipe = re.search(r"(?s)## Shorten a chain.*?\ncd /backup/101\n(.*?)\n```", how_to)[1]
     run(["sh", "-ec", f"cd {shlex.quote(backups)}\n{recipe}"])
     expect("two files are left", sorted(os.listdir(backups)) == sorted([f"{days[2]}.qcow2", f"{days[3]}.qcow2", "restored"]))
     snapshot(cluster, "export", disk.of(days[3]), "--since", disk.of(days[2]), "--backing", f"{days[2]}.qcow2", "--yes",
