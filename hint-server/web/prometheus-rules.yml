@@ -1,4 +1,4 @@
-# Alerts for distcloud. reference/alerts.md in the manual says what each means.
+# Alerts for distcloud. reference/monitoring.md in the manual says what each means.
 #
 # Every hint server exports the whole cluster. "without (instance)" counts each figure once, however many are scraped.
 groups:
