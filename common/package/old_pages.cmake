@@ -4,7 +4,7 @@
 # old_page(name pages...)
 function(old_page name)
 	get_filename_component(folder ${name} DIRECTORY)
-	string(REGEX REPLACE ".+" "../" top "${folder}")
+	string(REGEX REPLACE "[^/]+/?" "../" top "${folder}")
 	set(text "# This page has moved\n\n")
 	foreach(page ${ARGN})
 		string(APPEND text "- [${page}.md](${top}${page}.md)\n")
@@ -34,6 +34,14 @@ foreach(name hypervisors nfs posix promises)
 endforeach()
 foreach(name design formats page-cache recipes traps)
 	old_page(${name} internals/${name})
+endforeach()
+
+# The measurements and the guides to drills, as installed up to 0.4.0.
+foreach(name bench/README reference/paper)
+	old_page(${name} reference/measurements)
+endforeach()
+foreach(name cli/lab/drill/README cli/lab/drill/real/README)
+	old_page(${name} reference/network-drills)
 endforeach()
 
 # Of 0.3.0.

@@ -68,7 +68,7 @@ def main():
     for path, text in texts.items():
         if not path.endswith(".png") and path not in WRITE_REPORTS:
             found += missing_pages(path, text, files)
-        if path.endswith(".md") and (path.startswith("docs/") or path in ("README.md", "bench/README.md")):
+        if path.endswith(".md") and (path.startswith("docs/") or path == "README.md"):
             found += long_cells(path, text)
     print("\n".join(found) or f"{sum(path.startswith('docs/') for path in texts)} files")
     return 1 if found else 0

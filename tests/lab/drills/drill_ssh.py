@@ -22,6 +22,7 @@ from drill.guard import expect, says, step
 from drill.real import armed, conf, plan, ssh
 from drill.real.clock import DRIFT, Clock
 from drill.servers import NetCluster
+from lab.folders import SOURCE
 from pauses import Pauses
 
 DEADLINE = 10
@@ -444,7 +445,7 @@ def refused_files(t):
         path = t.put("real.conf", text)
         d = drillfile.load(t.put("bad.drill", drill))
         says(what, words, lambda: plan.check(d, conf.load(path)))
-    with open(os.path.join(os.path.dirname(conf.__file__), "README.md")) as f:
+    with open(os.path.join(SOURCE, "docs/reference/network-drills.md")) as f:
         example = f.read().partition("    [cluster]\n")[2].partition("\nOnly the keys")[0]
     conf.load(t.put("real.conf", "[cluster]\n" + example))
     step(f"{len(cases)} drills that a real cluster cannot have are refused")

@@ -1,4 +1,5 @@
-"""A drill as a file describes it: topology, workload, events, expectations. README.md tells the format.
+"""A drill as a file describes it: topology, workload, events, expectations.
+docs/reference/network-drills.md has the format.
 
     d = drillfile.load(path)        cluster.Failure names file and line of what is wrong
     d.topology, d.workers, d.events, d.expectations

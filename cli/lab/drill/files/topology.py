@@ -1,4 +1,5 @@
-"""The network of a drill as a file describes it: sites, routers, links. README.md tells the format.
+"""The network of a drill as a file describes it: sites, routers, links.
+docs/reference/network-drills.md has the format.
 
     t = topology.load(path)         topology.find("triangle") is that of a shipped one
     t.sites, t.routers, t.links      dicts by name; the order is the file's

@@ -1,5 +1,5 @@
-"""Where a drill finds the real cluster: its routers, sites and servers, and how to log in there. README.md has
-the format.
+"""Where a drill finds the real cluster: its routers, sites and servers, and how to log in there.
+docs/reference/network-drills.md has the format.
 
     c = conf.load(path)             ini.BadFile names file and line of what is wrong
     c.fit(topology)                 the same, of names that the topology has not, and of what every drill needs
