@@ -55,9 +55,9 @@
 	ROW(vote_add, TASK_SERVERS) \
 	ROW(vote_remove, TASK_SERVERS) \
 	ROW(vote_move, TASK_SERVERS) \
-	ROW(policy_show, TASK_TWO_SITES) \
-	ROW(policy_set, TASK_TWO_SITES) \
-	ROW(quorate, TASK_TWO_SITES) \
+	ROW(policy_show, TASK_POLICY) \
+	ROW(policy_set, TASK_POLICY) \
+	ROW(quorate, TASK_POLICY) \
 	ROW(cert, TASK_TLS) \
 	ROW(cert_show, TASK_TLS) \
 	ROW(cert_offer, TASK_TLS) \
@@ -132,7 +132,7 @@ const char *const task_title[TASKS] = {
 	[TASK_DURABILITY] = "local durability",
 	[TASK_NBD] = "disks by NBD",
 	[TASK_SERVERS] = "sites, servers and votes",
-	[TASK_TWO_SITES] = "two data sites, and compression",
+	[TASK_POLICY] = "cluster-wide settings, and quorum",
 	[TASK_TLS] = "TLS",
 	[TASK_DISASTERS] = "backups and disasters",
 	[TASK_DRILLS] = "drills",

@@ -286,11 +286,12 @@ static char *without_target(const struct job *j, const char *why)
 
 	for (char *at = text; len > 1 && (at = strstr(at, target));) {
 		const size_t before = (size_t)(at - text);
-		char *next = mem_printf("%.*sTARGET%s", (int)before, text, at + len);
+		const char *name = at[len] == '/' ? "(backup directory)" : "the backup directory";
+		char *next = mem_printf("%.*s%s%s", (int)before, text, name, at + len);
 
 		mem_free(text);
 		text = next;
-		at = text + before + strlen("TARGET");
+		at = text + before + strlen(name);
 	}
 	mem_free(target);
 	return text;

@@ -1,4 +1,4 @@
-/* The line `guests:` of a status. */
+/* The line `backups:` of a status. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
@@ -10,12 +10,12 @@ void guests_print_status(const struct cluster_status *status)
 
 	/* The leader runs an earlier release, or is still counting. */
 	if (!status->has.guests && status->has.guest_backups)
-		printf("guests:   %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
-		       saved, saved == 1 ? "was" : "were", jobs, jobs == 1 ? "" : "s");
+		printf("backups:  %" PRIu64 " %s backed up in the last run of %" PRIu64 " nightly job%s\n",
+		       saved, saved == 1 ? "guest was" : "guests were", jobs, jobs == 1 ? "" : "s");
 	if (!status->has.guests || (g->count == 0 && jobs == 0))
 		return;
-	printf("guests:   %" PRIu64 " of %" PRIu64 " %s a fresh backup", g->fresh, g->count,
-	       g->fresh == 1 ? "has" : "have");
+	printf("backups:  %" PRIu64 " of %" PRIu64 " guest%s %s a fresh backup", g->fresh, g->count,
+	       g->count == 1 ? "" : "s", g->fresh == 1 ? "has" : "have");
 	if (g->has.oldest_age_s)
 		printf(", and the oldest last backup is %s old", age_text(AGE_ELAPSED, g->oldest_age_s));
 	printf("; %" PRIu64 " nightly job%s%s\n", jobs, jobs == 1 ? "" : "s",

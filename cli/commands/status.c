@@ -214,12 +214,21 @@ static void print_backup(const struct cluster_status *status)
 	const struct catalog_copies *b = &status->backup;
 
 	if (b->time_ms)
-		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
+		printf("catalog:  its backup (metadata only) is %s old, on %" PRIu64 " of %"
 		       PRIu64 " core servers\n", age_text(AGE_ELAPSED, b->age_seconds),
 		       b->copies, b->core_servers);
 	else if (status->has.backup)
-		puts("backup:   no core server has a backup of the catalog yet");
+		puts("catalog:  no core server has a backup of it yet");
 	guests_print_status(status);
+}
+
+static void explain_lapsed(const struct cluster_status *status)
+{
+	FOR_EACH_IN(s, &status->servers)
+		if (s->state == SERVER_LAPSED) {
+			puts("\nA lapsed server is down or unreachable: its heartbeats are overdue.");
+			return;
+		}
 }
 
 static void print_status(const struct cluster_status *status)
@@ -262,6 +271,7 @@ static void print_status(const struct cluster_status *status)
 	table_print_list(site_columns, &all.sites);
 	putchar('\n');
 	table_print_list(server_columns, &status->servers);
+	explain_lapsed(status);
 }
 
 static enum ctl_exit member_status(struct ctl *c, struct cluster_status *status)
@@ -356,7 +366,7 @@ const struct command command_site_list = {
 
 static const char server_list_help[] =
 	"usage: distcloud server list\n\n"
-	"Lists the servers and their state: up; draining, drained; lapsed (not heard in time, but its\n"
+	"Lists the servers and their state: up; draining, drained; lapsed (down or unreachable, but its\n"
 	"session may come back); ended (without a session); blank (its disk lost what it had); silent (a\n"
 	"hint server that is not heard).\n";
 

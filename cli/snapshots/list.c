@@ -70,7 +70,7 @@ static const struct table_column snapshot_columns[] = {
 
 static const struct table_column file_columns[] = {
 	{"SNAPSHOTS", 9, 1, CELL(origin_info, snapshots)},
-	{"THEY HOLD", 10, 2, CELL_SIZE(origin_info, retained_bytes)},
+	{"RETAINED", 10, 2, CELL_SIZE(origin_info, retained_bytes)},
 	{"FILE", 0, 0, .cell = cell_origin},
 	{0},
 };

@@ -224,8 +224,8 @@
 	X(BACKUP_NO_SPACE, "backup-no-space", WARNING, NOTHING, \
 	  "{server}{more} cannot write backups of the catalog", \
 	  "free space in its file system; if the datastore has filled that, delete files and run " \
-	  "distcloud trash purge, or add space as for core-full: a core server returns only an eighth " \
-	  "of its free space") \
+	  "distcloud trash purge, or give its site larger disks; free plenty, since the file system " \
+	  "gets only an eighth of what the datastore frees") \
 	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
 	  "the backup of the catalog on {server}{more} is old or missing", \
 	  "check that its hint server hears the leader and writes backups; distcloud catalog save FILE " \

@@ -125,7 +125,7 @@ class Follower:
             said[0] = one.run(look[0], range(256))
             return (said[0].startswith(HEALTHY) and all(f"  {site}  " in said[0] for site in self.sites)
                     and sum(" core " in line for line in said[0].split("\n")
-                            if not line.startswith("backup:")) == len(self.sites))
+                            if not line.startswith(("backup:", "catalog:"))) == len(self.sites))
         try:
             wait_for("three sites with a core server each", all_there, 120, 0.5)
         except Failure as e:

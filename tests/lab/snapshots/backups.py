@@ -541,7 +541,7 @@ def jobs(cluster):
     os.mkdir(target)
     backup(cluster, "run", well=2, says="mount it")
     status = warns(cluster, "guest-backup-failed")
-    expect(f"with the reason, and without the target: {status['warnings']}", "TARGET was a target" in str(status["warnings"]) and
+    expect(f"with the reason, and without the target: {status['warnings']}", "the backup directory was a target" in str(status["warnings"]) and
            "secret-place" not in json.dumps(status) + str([os.getxattr(os.path.dirname(top), n) for n in os.listxattr(os.path.dirname(top))]))
     wait_for("its alert", lambda: ("DistcloudWarning", "guest-backup-failed", "/jobs") in firing(cluster), 60, 1)
     os.rename(f"{target}-away", target)

@@ -80,7 +80,7 @@ def count(cluster):
     shutil.rmtree(f"{top}/linked")
     has(cluster, "that guest is gone", 2, 3, shop)
     age(f"{top}/db", 6 * HOUR + 5)      # the cluster's clock has whole seconds, and ages are rounded down
-    expect("status tells", "guests:   2 of 3 have a fresh backup, and the oldest last backup is 6 h old; 0 nightly jobs; see " in cluster.distcloud("status"))
+    expect("status tells", "backups:  2 of 3 guests have a fresh backup, and the oldest last backup is 6 h old; 0 nightly jobs; see " in cluster.distcloud("status"))
     expect("image list tells", " 6h " in cluster.distcloud("image", "list", "/vm/db"))
     wanted = ("\ndistcloud_guests 3\n", "\ndistcloud_guests_backed_up 2\n", "\ndistcloud_guest_backup_oldest_seconds 216")
     wait_for("the metrics", lambda: all(line in request(host(cluster.of("hint")[1]), "/metrics")[1] for line in wanted), 30, 0.5)
