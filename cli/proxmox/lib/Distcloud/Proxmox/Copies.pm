@@ -3,6 +3,7 @@ package Distcloud::Proxmox::Copies;
 # The directory guests/ of a storage, which only root can read:
 #
 #   cluster     the Proxmox cluster that the storage belongs to
+#   storages    where that cluster's {storages} are, so that a failover finds them from one without guests
 #   VMID.json   a guest's configuration and firewall rules, and where its storages are. With rules it has
 #               {datacenter_firewall}, 0 or 1, and under HA it has {ha} (HA.pm). 0.4.0 saves neither, and ignores both
 #   VMID.move   a move of that guest to another cluster (Move.pm)
@@ -57,12 +58,21 @@ sub _is_table ($table, $is_good) {
     return ref($table) eq 'HASH' && all { $is_good->($_) } values %$table;
 }
 
+sub _has_storages ($saved) {
+    return ref($saved) eq 'HASH'
+        && _is_table($saved->{storages}, sub ($places) { ref($places) eq 'HASH' && $places->{path} && $places->{images} });
+}
+
+# The record of that name. None if it is damaged: the copies name the storages too, and a node writes it anew.
+sub storages ($storage) {
+    return grep { _has_storages($_) } eval { load($storage, 'storages') };
+}
+
 # The copy of a guest's configuration, or undef.
 sub guest ($storage, $vmid) {
     my $copy = load($storage, "$vmid.json") // return;
     die "$storage/guests/$vmid.json is damaged: remove it\n"
-        if ref($copy) ne 'HASH' || ($copy->{type} // '') !~ /\A(?:qemu-server|lxc)\z/ || !defined($copy->{config})
-        || !_is_table($copy->{storages}, sub ($places) { ref($places) eq 'HASH' && $places->{path} && $places->{images} });
+        if !_has_storages($copy) || ($copy->{type} // '') !~ /\A(?:qemu-server|lxc)\z/ || !defined($copy->{config});
     return $copy;
 }
 
@@ -108,6 +118,11 @@ sub _relative ($storages, $from) {
     return \%relative;
 }
 
+sub _update ($path, $content) {
+    my $text = json()->encode($content);
+    return $text eq (read_file($path) // '') || write_file($path, $text);
+}
+
 # Copies the configurations of this node's guests that have disks in the storage. $storages has {path, images} of
 # all storages of our type. $only: the number of the one guest to copy.
 sub refresh ($storeid, $storages, $only = undef) {
@@ -121,7 +136,7 @@ sub refresh ($storeid, $storages, $only = undef) {
             next if $vmid ne ($only // $vmid) || !Distcloud::Proxmox::Disks::names("$images/$vmid");
             my $config = read_file("/etc/pve/nodes/$node/$type/$vmid.conf") // next;
             my $rules = Distcloud::Proxmox::Firewall::rules_of($vmid);
-            my $text = json()->encode({
+            _update("$storage/guests/$vmid.json", {
                 type => $type,
                 config => $config,
                 firewall => $rules,
@@ -129,14 +144,13 @@ sub refresh ($storeid, $storages, $only = undef) {
                 defined($rules) ? (datacenter_firewall => $is_firewall_on) : (),
                 $ha->{$vmid} ? (ha => $ha->{$vmid}) : (),
             });
-            my $path = "$storage/guests/$vmid.json";
-            write_file($path, $text) if $text ne (read_file($path) // '');
             Distcloud::Proxmox::Guard::progress();
         }
     }
     return if $only;
     # The last disk may have gone while its guest's copy was written.
     forget($storage, $_) for grep { !-e "$images/$_" && $!{ENOENT} } guests($storage);
+    _update("$storage/guests/storages", { storages => _relative($storages, $storage) }) if keys(%$storages) > 1 && !guests($storage);
     return;
 }
 

@@ -13,6 +13,10 @@ package Distcloud::Proxmox::Move;
 #   6. Give the new directory the schedules of the old ones, and write the configuration.
 #
 # Until then the record has all that any cluster needs to cancel the move.
+#
+# No file can be renamed into another project. So a move has a target storage for each project, {storeid, path, images,
+# content}, and each disk goes to that of its own. The record has the {targets} that get a disk, as paths by storage.
+# Its {storage} and {target} are the first of them, and all that a record of 0.4.0 has.
 
 use v5.36;
 
@@ -20,7 +24,7 @@ use Fcntl qw(:flock O_CREAT O_EXCL O_RDWR O_WRONLY);
 use File::Basename qw(basename dirname);
 use File::Path qw(make_path);
 use File::Spec;
-use List::Util qw(any first uniq);
+use List::Util qw(any first minstr uniq);
 
 use PVE::Cluster;
 use PVE::INotify;
@@ -34,7 +38,7 @@ use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::Listing;
 use Distcloud::Proxmox::Schedules;
 use Distcloud::Proxmox::Settings;
-use Distcloud::Proxmox::System qw(json mount_of names_in on_mount read_file sync_directory trusted);
+use Distcloud::Proxmox::System qw(json mount_of names_in on_mount project_of read_file sync_directory trusted);
 
 my $DISK_KEY = join('|', qw(rootfs vmstate), map { "$_\\d+" } qw(efidisk ide mp sata scsi tpmstate unused virtio));
 my $RESERVED = '#being moved here from guest';
@@ -94,18 +98,25 @@ sub _disks ($self, $copy) {
     return \%paths;
 }
 
-# New name by volume id. Two storages may have used the same name.
-sub _names ($self, $disks, $number) {
-    my (%names, %taken);
+# The target in the project of a source's directory, or undef.
+sub _target_for ($self, $directory) {
+    return $self->{targets}{ project_of($directory) };
+}
+
+# The new {target, name} by volume id. Two storages may have used the same name. Only a forecast gets here with a disk
+# that has no target, and has said so.
+sub _destinations ($self, $disks, $number) {
+    my (%destinations, %taken);
     for my $volid (sort keys %$disks) {
+        my $target = $self->_target_for(dirname(dirname($disks->{$volid}))) // $self->{first_target};
         my $name = basename($disks->{$volid}) =~ s/\A(vm|base)-$self->{vmid}-/$1-$number-/r;
-        for (my $n = 0; $taken{$name}; $n++) {
+        for (my $n = 0; $taken{"$target->{storeid}:$name"}; $n++) {
             $name =~ s/\A(base-)?.*([.]\w+)\z/($1 \/\/ 'vm-') . "$number-disk-$n$2"/e;
         }
-        $taken{$name} = 1;
-        $names{$volid} = $name;
+        $taken{"$target->{storeid}:$name"} = 1;
+        $destinations{$volid} = { target => $target, name => $name };
     }
-    return \%names;
+    return \%destinations;
 }
 
 sub _exists_here ($volid) {
@@ -115,9 +126,10 @@ sub _exists_here ($volid) {
 # Returns what the volume of a configuration line becomes, or undef if the line is left out. No volume id of the
 # other cluster may stay, since it can mean another guest's disk here.
 sub _volume ($self, $plan, $key, $volume, $is_cdrom) {
-    my $name = $plan->{names}{$volume};
-    $name //= "vm-$plan->{vmid}-cloudinit.raw" if $volume =~ /vm-\d+-cloudinit/;    # made anew at each start
-    return "$self->{storeid}:$plan->{vmid}/$name" if $name;
+    my $new = $plan->{destinations}{$volume};
+    $new //= { target => $plan->{target}, name => "vm-$plan->{vmid}-cloudinit.raw" }    # made anew at each start
+        if $volume =~ /vm-\d+-cloudinit/;
+    return "$new->{target}{storeid}:$plan->{vmid}/$new->{name}" if $new;
     if ($is_cdrom) {
         return $volume if $volume =~ /\A(?:none|cdrom)\z/ || ($volume =~ m{:iso/} && !$plan->{is_forecast} && _exists_here($volume));
         push($plan->{notes}->@*, "$key is empty now: this cluster has no $volume");
@@ -131,7 +143,9 @@ sub _volume ($self, $plan, $key, $volume, $is_cdrom) {
 sub _line ($self, $plan, $line) {
     return if $line =~ /\Afleecing-images:/;
     if (my ($storeid) = $line =~ /\Avmstatestorage:\s*(\S+)/) {
-        return "vmstatestorage: $self->{storeid}" if $plan->{storages}{$storeid};
+        my $images = $self->image_directories($plan)->{$storeid};
+        my $target = ($images && -d $images && $self->_target_for($images)) || $plan->{target};
+        return "vmstatestorage: $target->{storeid}" if $plan->{storages}{$storeid};
         push($plan->{notes}->@*, "vmstatestorage is not set now: $storeid is a storage of the other cluster");
         return;
     }
@@ -146,25 +160,34 @@ sub _line ($self, $plan, $line) {
 
 # The new {config}, and what else _line() has found. This touches no disk.
 sub _translate ($self, $copy, $disks, $number, $is_forecast) {
-    my $plan = { vmid => $number, names => $self->_names($disks, $number), notes => [], missing => [] };
+    my $plan = { vmid => $number, destinations => $self->_destinations($disks, $number), notes => [], missing => [] };
+    $plan->{target} = $plan->{destinations}{ minstr(keys %$disks) }{target};
     $plan->@{qw(storages is_forecast)} = ($copy->{storages}, $is_forecast);
     $plan->{config} = join('', map { "$_\n" } map { $self->_line($plan, $_) } split(/\n/, $copy->{config}));
     return $plan;
 }
 
-# What not even --force overcomes.
-sub _refusals ($self, $copy) {
+# What not even --force overcomes. @images: the images/ of the storages in which the guest has disks.
+sub _refusals ($self, $copy, @images) {
     my ($vmid, $source) = $copy->{config} =~ /\A\Q$RESERVED\E (\d+) of (.*)/;
     return "guest $self->{vmid} has not arrived in $self->{source}: it is guest $vmid of $source. Repeat or cancel that move"
         if $vmid;
     my $content = $copy->{type} eq 'lxc' ? 'rootdir' : 'images';
-    return $self->{content}{$content} ? () : "storage '$self->{storeid}' lacks the content type $content";
+    my @refusals;
+    for my $images (sort @images) {
+        my $target = $self->_target_for($images);
+        push(@refusals, "$images is in another project than the target: add --storage with a storage of this cluster in that project")
+            if !$target;
+        push(@refusals, "storage '$target->{storeid}' lacks the content type $content") if $target && !$target->{content}{$content};
+    }
+    return uniq(@refusals);
 }
 
 # For a guest with these disks: why its move would be refused, its configuration here, and the disks that it would miss.
 sub foresee ($self, $copy, $disks) {
     my $plan = $self->_translate($copy, $disks, $self->{vmid}, 1);
-    return ([$self->_refusals($copy)], $plan->{config}, [uniq($plan->{missing}->@*)]);
+    my @refusals = $self->_refusals($copy, map { dirname(dirname($_)) } values %$disks);
+    return (\@refusals, $plan->{config}, [uniq($plan->{missing}->@*)]);
 }
 
 # Returns the configuration with the onboot that the guest gets here, and whether it is meant to run. No move turns
@@ -190,11 +213,11 @@ sub _plan ($self, $copy, $disks, $number) {
     my ($config, $had_onboot) = $self->_plan_onboot($plan, $ha, $copy);
     my @renames;
     for my $volid (sort keys %$disks) {
-        my $name = $plan->{names}{$volid};
+        my ($target, $name) = $plan->{destinations}{$volid}->@{qw(target name)};
         push(@renames, grep { !Distcloud::Proxmox::Disks::is_automatic($_->[0]) }
-            Distcloud::Proxmox::Disks::renames($disks->{$volid}, "$self->{images}/$number/$name"));
+            Distcloud::Proxmox::Disks::renames($disks->{$volid}, "$target->{images}/$number/$name"));
         push($plan->{notes}->@*, "$name is not in the configuration: a rescan adds it as unused")
-            if $config !~ m{:$number/\Q$name\E(?:,|$)}m;
+            if $config !~ m{[\s=,]\Q$target->{storeid}:$number/$name\E(?:,|$)}m;
     }
     return {
         state => 'renaming',
@@ -202,8 +225,9 @@ sub _plan ($self, $copy, $disks, $number) {
         cluster_id => Distcloud::Proxmox::Copies::cluster_id(),
         node => $self->{node},
         source => $self->{source},
-        target => $self->{target},
-        storage => $self->{storeid},
+        target => $plan->{target}{path},
+        storage => $plan->{target}{storeid},
+        targets => { map { $_->{target}->@{qw(storeid path)} } values $plan->{destinations}->%* },
         vmid => $number,
         type => $copy->{type},
         copy => $copy,
@@ -244,7 +268,10 @@ sub _is_placeholder ($self, $text) {
 sub _has_arrived ($move, $text) {
     return 0 if $move->{state} ne 'renamed' || $text =~ /\A\Q$RESERVED\E/;
     return 1 if $text eq $move->{config};
-    return any { index($text, "$move->{storage}:$move->{vmid}/" . basename($_)) >= 0 } _images(_paths($move, 1));
+    for my $storeid (keys $move->{targets}->%*) {
+        return 1 if any { index($text, "$storeid:$move->{vmid}/" . basename($_)) >= 0 } _images_in($move, $storeid);
+    }
+    return 0;
 }
 
 # The configuration that has the move's number, on any node. Undef if there is none.
@@ -282,7 +309,9 @@ sub free_number ($self, $type, $given = {}, $wish = $self->{vmid}) {
     my $reserved = first { $self->_is_placeholder(scalar(read_file(_config_path($type, $self->{node}, $_)))) }
         map { trusted($_) } keys %$guests;
     return $reserved if $reserved;
-    my $is_free = sub ($number) { !$guests->{$number} && !$given->{$number} && !-e "$self->{images}/$number" };
+    my $is_free = sub ($number) {
+        !$guests->{$number} && !$given->{$number} && !any { -e "$_->{images}/$number" } values $self->{targets}->%*;
+    };
     my $number = $self->{number} // $wish;
     return $number if $is_free->($number);
     die "the number $number is taken in this cluster\n" if $self->{number};
@@ -319,7 +348,9 @@ sub last_move ($self) {
     die "$self->{source}/guests/$self->{vmid}.move is damaged: remove it\n"
         if join("\n", map { $_ // '' } $move->@{qw(type node vmid)}) !~ /\A(?:qemu-server|lxc)\n\w[\w.-]*\n\d+\z/a
         || any { !$self->_is_on_datastore($_) } map { @$_ } @renames;
-    return { %$move, source => $self->{source}, target => $here->($move->{target}), renames => \@renames };
+    my %targets = ($move->{targets} // { $move->@{qw(storage target)} })->%*;
+    $_ = $here->($_) for values %targets;
+    return { %$move, source => $self->{source}, target => $here->($move->{target}), targets => \%targets, renames => \@renames };
 }
 
 # $side is 0 for the old names and 1 for the new.
@@ -329,6 +360,12 @@ sub _paths ($move, $side) {
 
 sub _images (@paths) {
     return grep { !m{/[.]snapshots/[^/]+/[^/]+\z} } @paths;
+}
+
+# The new paths of the disks that one of the targets gets.
+sub _images_in ($move, $storeid) {
+    my $prefix = File::Spec->canonpath($move->{targets}{$storeid}) . '/';
+    return grep { index(File::Spec->canonpath($_), $prefix) == 0 } _images(_paths($move, 1));
 }
 
 # Gives the automatic snapshots the names of that side. Returns a note for each that keeps its own.
@@ -347,7 +384,8 @@ sub _settle ($move) {
 sub _begin ($self, $done) {
     my $copy = Distcloud::Proxmox::Copies::guest($self->{source}, $self->{vmid});
     return $done // die "$self->{source} has no copy of guest $self->{vmid}: see distcloud-proxmox guests\n" if !$copy;
-    die "$_\n" for $self->_refusals($copy);
+    my @images = grep { Distcloud::Proxmox::Disks::names("$_/$self->{vmid}") } values $self->image_directories($copy)->%*;
+    die "$_\n" for $self->_refusals($copy, @images);    # before any disk is taken over
     my $disks = $self->_disks($copy);
     # A start of the guest that was left behind makes a new cloud-init drive.
     return $done // die "guest $self->{vmid} has no disk in $self->{source}\n" if !any { !/-cloudinit/ } keys %$disks;
@@ -387,8 +425,10 @@ sub _undo ($self, $move) {
     warn("guest $self->{vmid}: $_\n") for @notes, Distcloud::Proxmox::Schedules::give_back($move);
     Distcloud::Proxmox::Copies::save($self->{source}, "$self->{vmid}.json", $move->{copy})
         if !Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
-    Distcloud::Proxmox::Copies::forget($move->{target}, $move->{vmid})
-        if !Distcloud::Proxmox::Disks::names(dirname((_images(_paths($move, 1)))[0]));
+    for my $storeid (keys $move->{targets}->%*) {
+        Distcloud::Proxmox::Copies::forget($move->{targets}{$storeid}, $move->{vmid})
+            if !any { Distcloud::Proxmox::Disks::names(dirname($_)) } _images_in($move, $storeid);
+    }
     my $path = _config_path($move->@{qw(type node vmid)});
     unlink("/etc/pve/firewall/$move->{vmid}.fw", $path)
         if $move->{cluster_id} eq Distcloud::Proxmox::Copies::cluster_id() && $self->_is_placeholder(scalar(read_file($path)));
@@ -433,21 +473,30 @@ sub _finish ($self, $move) {
         _replace(_config_path($move->@{qw(type node vmid)}), $config = $move->{config});
         push($move->{notes}->@*, map { "$_ has been deleted meanwhile" } grep { !-e } _paths($move, 1));
     }
-    # At no moment is the datastore without a copy.
-    Distcloud::Proxmox::Copies::refresh($move->{storage}, PVE::Storage::Custom::DistcloudPlugin->storages(), $move->{vmid});
+    # At no moment is the datastore without a copy. That in {target} comes first, since cancel() looks for it.
+    Distcloud::Proxmox::Copies::refresh($_, PVE::Storage::Custom::DistcloudPlugin->storages(), $move->{vmid})
+        for uniq($move->{storage}, sort keys $move->{targets}->%*);
     return $self->_close($move, $config);
 }
 
-sub check_target ($self) {
+sub _add_target ($self, $storeid) {
     my $config = PVE::Storage::config();
-    my $scfg = $config->{ids}{ $self->{storeid} };
-    die "this cluster has no distcloud storage '$self->{storeid}'\n" if !$scfg || $scfg->{type} ne 'distcloud';
+    my $scfg = $config->{ids}{$storeid};
+    die "this cluster has no distcloud storage '$storeid'\n" if !$scfg || $scfg->{type} ne 'distcloud';
     PVE::Cluster::check_cfs_quorum();
-    PVE::Storage::activate_storage($config, $self->{storeid});
-    $self->{images} = PVE::Storage::get_image_dir($config, $self->{storeid});
-    $self->@{qw(content target)} = $scfg->@{qw(content path)};
-    $self->{$_} = on_mount($self->{mount}, $self->{$_}) for qw(images target);    # a rename needs one mount
-    die "storage '$self->{storeid}' is not on the datastore at $self->{mount}\n" if !$self->_is_on_datastore($self->{target});
+    PVE::Storage::activate_storage($config, $storeid);
+    my $target = { storeid => $storeid, images => PVE::Storage::get_image_dir($config, $storeid), $scfg->%{qw(content path)} };
+    $target->{$_} = on_mount($self->{mount}, $target->{$_}) for qw(images path);    # a rename needs one mount
+    die "storage '$storeid' is not on the datastore at $self->{mount}\n" if !$self->_is_on_datastore($target->{path});
+    my $chosen = $self->{targets}{ project_of($target->{path}) } //= $target;
+    die "the storages '$chosen->{storeid}' and '$storeid' are in one project: give --storage once for each project\n"
+        if $chosen->{storeid} ne $storeid;
+    $self->{first_target} //= $target;
+    return;
+}
+
+sub check_targets ($self) {
+    $self->_add_target($_) for $self->{storeids}->@*;
     die "$self->{source} is a storage of this cluster: migrate the guest instead\n"
         if $self->{owner} eq Distcloud::Proxmox::Copies::cluster_id();
     return $self;
@@ -461,7 +510,7 @@ sub _lock ($self) {
     return $lock;
 }
 
-# %arguments: source (a storage's directory) and vmid. run() also needs storeid and check_target(), and takes
+# %arguments: source (a storage's directory) and vmid. run() also needs storeids and check_targets(), and takes
 # number, force, patience (of Homes.pm), and is_wary: a guest with claims on the node (Settings.pm) loses its onboot.
 sub new ($class, %arguments) {
     my $self = bless({ %arguments, node => trusted(PVE::INotify::nodename()) }, $class);
@@ -480,15 +529,11 @@ sub owner ($self) {
     return $self->{owner};
 }
 
-sub target ($self) {
-    return $self->{target};
-}
-
 sub has_same_owner ($self, $storage) {
     return (Distcloud::Proxmox::Copies::load($storage, 'cluster') // return 0)->{id} eq $self->{owner};
 }
 
-# The move of another guest of the same cluster, to the same target.
+# The move of another guest of the same cluster, to the same targets.
 sub of ($self, $source, $vmid, %arguments) {
     return bless({ %$self, source => on_mount($self->{mount}, $source), vmid => $vmid, %arguments }, ref($self));
 }

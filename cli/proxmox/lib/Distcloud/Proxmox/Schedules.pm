@@ -42,7 +42,7 @@ sub note_down ($move, @directories) {
     return @notes;
 }
 
-# Several directories become one, which has one schedule of a period, or one for each disk.
+# Several directories of a project become one, which has one schedule of a period, or one for each disk.
 sub _merged (@schedules) {
     my @merged;
     for my $every (uniq(map { $_->{every} } @schedules)) {
@@ -73,7 +73,9 @@ sub _give_all ($move, $side, @schedules) {
 }
 
 sub give_to_target ($move) {
-    return _give_all($move, 1, _merged(($move->{schedules} // [])->@*));
+    my %by_directory;
+    push($by_directory{ dirname($move->{renames}[ $_->{disk} ][1]) }->@*, $_) for ($move->{schedules} // [])->@*;
+    return _give_all($move, 1, map { _merged($by_directory{$_}->@*) } sort keys %by_directory);
 }
 
 # The old directories may have been removed, and made anew.

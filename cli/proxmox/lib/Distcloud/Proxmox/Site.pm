@@ -34,12 +34,6 @@ sub _lineage ($directory) {
     return map { (stat)[1] // () } @paths;
 }
 
-# A project is a directory at the top of the datastore.
-sub _are_in_two_projects (@paths) {
-    my %tops = map { substr($_, length(mount_of($_)->{path})) =~ m{([^/]+)} ? ($1 => 1) : () } @paths;
-    return keys(%tops) > 1 && any { $tops{ $_->{name} } } distcloud_report('project', 'list')->@*;
-}
-
 # After a failure: a check has no answer then, but the moves go on.
 sub _go_on_without ($self, $what) {
     my $text = "cannot read $what: " . $@ =~ s/\n\z//r;
@@ -64,7 +58,6 @@ sub _ask ($self, $images) {
     }
     return \%known if !$known{files};
     my $groups = eval { distcloud_report('durability', 'show', $images)->{groups} } // $self->_go_on_without("the durability of $images") // [];
-    $known{is_in_other_project} = _are_in_two_projects($images, $self->{move}->target());
     $known{takeover_s} = { map { $_->{ino} => $_->{takeover_s} } grep { $_->{durability} eq 'local' || $_->{logs} } @$groups };
     $known{lineage} = [@$groups ? _lineage($images) : ()];
     return \%known;
@@ -92,7 +85,6 @@ sub _disks ($self, $guest, $directories) {
         push($guest->{obstacles}->@*, map { _file_obstacles("$images/$vmid/$_", $files->{$_}) } sort keys %$files);
         next if !$known->{entries};
         push($guest->{obstacles}->@*, [image => "$known->{parents}{$vmid} builds on it"]) if $known->{parents}{$vmid};
-        push($guest->{obstacles}->@*, [move => "$images is in another project than the target"]) if $known->{is_in_other_project};
         my @inodes = ($known->{lineage}->@*, map { $_->{ino} } $known->{entries}{$vmid}, $files->@{@names});
         push(@times, map { $known->{takeover_s}{$_} // () } @inodes);
     }
@@ -167,6 +159,8 @@ sub _rank ($guest) {
 
 sub _add_storage ($self, $source) {
     my %names = map { $_ => 1 } names_in(Distcloud::Proxmox::Copies::directory($source));
+    push($self->{named}->@*, $self->{move}->of($source, undef)->storage_directories($_))
+        for $names{storages} ? Distcloud::Proxmox::Copies::storages($source) : ();
     for my $vmid (uniq(map { /\A([1-9]\d{2,8})[.](?:json|move)\z/a } sort keys %names)) {
         my $guest = { vmid => $vmid, source => $source, obstacles => [] };
         my $is_there = eval { $self->_examine($guest, $names{"$vmid.move"}) }
@@ -178,7 +172,7 @@ sub _add_storage ($self, $source) {
 }
 
 # The guests in all storages of the cluster, by number, and what could not be read. $move: a Move with one of these
-# storages, and its target. $is_check: without those that have arrived here.
+# storages, and its targets. $is_check: without those that have arrived here.
 sub guests ($move, $is_check) {
     my $self = bless({ move => $move, is_check => $is_check, guests => {}, gaps => [], named => [$move->source()] }, __PACKAGE__);
     my %seen;

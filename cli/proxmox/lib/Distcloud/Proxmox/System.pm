@@ -12,8 +12,8 @@ use IO::Handle;
 use JSON::PP;
 use POSIX ();
 
-our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in on_mount qemu_img read_file run_program
-    space sync_directory sync_file trusted write_file);
+our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in on_mount project_of qemu_img read_file
+    run_program space sync_directory sync_file trusted write_file);
 
 sub json () {
     return JSON::PP->new->canonical->pretty->latin1;    # bytes stay as they are
@@ -106,6 +106,12 @@ sub on_mount ($top, $path) {
     my $config = read_file('/etc/distcloud/distcloud.conf') // '';
     my %is_listed = map { s{/+\z}{}r => 1 } $config =~ m{^\h*access\d*\h*=\h*\d+\h+(/\S+)}mg;
     return $is_listed{$top} && $is_listed{ $from->{path} } ? $top . substr($path, length($from->{path})) : $path;
+}
+
+# The number of a directory's project, or 0 for the default one. Its inode tells, as in common/base/project.h.
+sub project_of ($directory) {
+    my $inode = (stat($directory))[1] // die "cannot use $directory: $!\n";
+    return $inode >> 61 == 1 ? $inode >> 47 & 0x3fff : 0;
 }
 
 sub _temporary_file () {

@@ -520,6 +520,14 @@ sub _set_durability ($scfg, $directory) {
     return;
 }
 
+# $seen: whether each storage has local durability, of those in which one call has activated disks of this guest.
+sub _warn_if_split ($vmid, $seen) {
+    return if keys(%$seen) < 2 || !any { $_ } values %$seen;
+    warn("guest $vmid has disks in the storages " . join(' and ', sort keys %$seen) . ', which are not one group of local '
+        . "durability: after a takeover they can be of different instants. Keep disks that depend on each other in one storage\n");
+    return;
+}
+
 sub _why_missing ($scfg, $vmid, $path) {
     my $move = Distcloud::Proxmox::Copies::load($scfg->{path}, "$vmid.move") // return '';
     return '' if !any { basename($_->[0]) eq basename($path) } $move->{renames}->@*;
@@ -551,6 +559,9 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cach
         return;
     };
     _query($storeid, $scfg, $activate);
+    return if !$first;
+    $cache->{distcloud}{is_local}{$vmid}{$storeid} = ($scfg->{'distcloud-durability'} // '') eq 'local';
+    _warn_if_split($vmid, $cache->{distcloud}{is_local}{$vmid});
     return;
 }
 
