@@ -89,13 +89,6 @@ const char *path_why(int rc)
 
 /* --- directories --- */
 
-int dir_open(int dir, const char *name)
-{
-	const int fd = openat(dir, name, OPEN_DIR);
-
-	return fd < 0 ? -errno : fd;
-}
-
 int dir_make(int dir, const char *name)
 {
 	return mkdirat(dir, name, 0700) < 0 && errno != EEXIST ? -errno : dir_open(dir, name);
@@ -118,49 +111,6 @@ int dir_remove(int dir, const char *name)
 /* --- files --- */
 
 /* A file system's EBADMSG would be taken for that of damaged tables. */
-int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off)
-{
-	for (uint64_t done = 0; done < len;) {
-		const ssize_t n = pread(fd, to + done, len - done, (off_t)(off + done));
-
-		if (n <= 0)
-			return n < 0 && errno != EBADMSG ? -errno : -EIO;
-		done += (uint64_t)n;
-	}
-	return 0;
-}
-
-/* To open a device can have effects, so it is looked at first. */
-int plain_open(int dir, const char *name)
-{
-	struct stat st;
-	int fd;
-
-	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return -errno;
-	if (!S_ISREG(st.st_mode))
-		return -EMEDIUMTYPE;
-	fd = openat(dir, name, O_RDONLY | OPEN_FILE);
-	return fd < 0 ? -errno : fd;
-}
-
-int plain_read(int dir, const char *name, uint32_t most, struct span *out)
-{
-	const int fd = plain_open(dir, name);
-	struct stat st = {0};
-	int rc = fd<0 ? fd : fstat(fd, &st) < 0 ? -errno : st.st_size>(off_t) most ? -EFBIG : 0;
-
-	*out = (struct span){0};
-	if (rc == 0) {
-		uint8_t *bytes = mem_new((size_t)st.st_size + 1);
-
-		*out = (struct span){bytes, (uint32_t)st.st_size};
-		rc = read_all(fd, bytes, out->len, 0);
-	}
-	shut(fd);
-	return rc;
-}
-
 int plain_write(int dir, const char *name, struct span text)
 {
 	char *part = mem_printf("%s" PART_ENDING, name);
@@ -217,10 +167,4 @@ int plain_measure(int dir, const char *name, struct stored *out)
 	mem_free(bytes);
 	close(fd);
 	return rc;
-}
-
-void span_free(struct span *s)
-{
-	mem_free((void *)s->p);
-	*s = (struct span){0};
 }

@@ -2,7 +2,7 @@
  * result, in an attribute of the mount's root (catalog/backup_jobs.h). */
 #include "cli/backup/private.h"
 
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 #include "common/admin/limits.h"
 #include "common/base/clock.h"
 #include "common/base/text.h"

@@ -2,11 +2,8 @@
 #include "cli/backup/private.h"
 #include "cli/snapshots/header.h"
 
-#include <regex.h>
-
 #define LACKS_MAX 40u
 #define HEADER_BYTES 65536u
-#define PROXMOX_DISK "^(ide|sata|scsi|virtio|efidisk|tpmstate|rootfs|mp|unused)[0-9]*: *"
 
 PRINTF(2, 3) static void lack(struct text_list *lacks, const char *fmt, ...)
 {
@@ -29,8 +26,12 @@ const char *lacks_kind(const struct dirent *e)
 
 void lacks_of_directory(const struct place *guest, struct text_list *lacks)
 {
+	const struct text_list elsewhere = libvirt_disks_elsewhere(guest->fd, guest->dir);
 	struct names names;
 
+	FOR_EACH_IN(disk, &elsewhere)
+		lack(lacks, "the disk %s, whose directory needs a backup of its own, of another instant",
+		     shown(disk, NULL));
 	if (names_read(guest->fd, &names) == 0)
 		for (unsigned i = 0; i < names.n; i++) {
 			const struct dirent *e = names.entry[i];
@@ -88,83 +89,24 @@ bool lacks_of_disk(const struct place *guest, const struct history *h, struct ru
 	return good;
 }
 
-/* --- Proxmox VE: STORAGE/images/VMID, and STORAGE/guests/VMID.json (Copies.pm) --- */
-
-#define PROXMOX_STORAGE_FIELDS(X) X(TEXT, name, MAP_KEY) X(TEXT, path, OPTIONAL)
-SCHEMA(proxmox_storage, PROXMOX_STORAGE_FIELDS);
-
-#define PROXMOX_GUEST_FIELDS(X) X(TEXT, config) X(MAP(proxmox_storage), storages, OPTIONAL)
-SCHEMA(proxmox_guest, PROXMOX_GUEST_FIELDS);
-
-/* "STORAGE:VMID/NAME", with the template's in between for a linked clone. */
-static bool is_here(const struct manifest *m, const struct proxmox_storage_list *storages, const char *volume)
-{
-	const char *name = arena_printf(ctl_arena(), "%.*s", (int)strcspn(volume, ":"), volume);
-	const struct proxmox_storage *storage = MAP_FIND(storages, name);
-	const char *slash = strrchr(volume, '/');
-
-	return storage && strcmp(storage->path, ".") == 0 && slash && manifest_file(m, slash + 1);
-}
-
-static void look_at_disk(struct manifest *m, const struct proxmox_storage_list *storages, const char *line,
-                         const char *value)
-{
-	const char *named = strstr(value, "file=") ? strstr(value, "file=") : strstr(value, "volume=");
-	const char *begin = named ? strchr(named, '=') + 1 : value;
-	char *volume = mem_printf("%.*s", (int)strcspn(begin, ","), begin);
-
-	if (!strstr(value, "media=cdrom") && !is_here(m, storages, volume))
-		lack(&m->lacks, "%.*s, which is on %s", (int)strcspn(line, ":"), line, shown(volume, NULL));
-	mem_free(volume);
-}
-
-/* Snapshots and pending changes follow in sections of their own. */
 static void look_at_config(struct manifest *m, struct span text)
 {
-	LOCAL_ARENA(a);
-	struct proxmox_guest copy;
-	char *lines =
-		arena_text(&a, FROM_JSON_TEXT(proxmox_guest, &a, text.p, text.len, &copy) ? copy.config : "");
-	char *rest = NULL;
-	regmatch_t match;
-	regex_t disk;
+	struct proxmox_disk_list disks;
 
-	if (!*lines)
+	if (!proxmox_config_disks(text, &disks))
 		lack(&m->lacks, "a configuration that can be read: the saved one is damaged");
-	CHECK(regcomp(&disk, PROXMOX_DISK, REG_EXTENDED) == 0);
-	for (char *line = strtok_r(lines, "\n", &rest); line && *line != '[';
-	     line = strtok_r(NULL, "\n", &rest))
-		if (regexec(&disk, line, 1, &match, 0) == 0)
-			look_at_disk(m, &copy.storages, line, line + match.rm_eo);
-	regfree(&disk);
-}
+	FOR_EACH_IN(disk, &disks) {
+		const char *slash = strrchr(disk->volume, '/');
 
-/* A configuration can name programs that root runs, so it counts only if nobody else can have written it. */
-static int read_config(const struct place *guest, const char *vmid, struct span *out)
-{
-	const int storage = dir_open(guest->fd, "../.."),
-		  dir = storage < 0 ? storage : dir_open(storage, "guests");
-	char *name = mem_printf("%s.json", vmid);
-	int rc = dir == -EACCES ? dir : -ENOTDIR;
-	struct stat st;
-
-	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_dev == guest->st.st_dev &&
-	    faccessat(dir, "cluster", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-		rc = st.st_uid == 0 && !(st.st_mode & 077) ? plain_read(dir, name, CONFIG_BYTES_MAX, out)
-		                                           : -EPERM;
-	else if (dir < 0 && dir != -ENOENT && dir != -ELOOP)
-		rc = dir;
-	mem_free(name);
-	shut(dir);
-	shut(storage);
-	return rc;
+		if (!disk->in_own_storage || !slash || !manifest_file(m, slash + 1))
+			lack(&m->lacks, "%s, which is on %s", disk->key, shown(disk->volume, NULL));
+	}
 }
 
 bool lacks_of_proxmox(const struct place *guest, int run_dir, struct manifest *m)
 {
-	const char *vmid = strrchr(guest->dir, '/') + 1;
-	struct span text = {0};
-	int rc = vmid[strspn(vmid, "0123456789")] ? -ENOTDIR : read_config(guest, vmid, &text);
+	struct span text;
+	int rc = proxmox_config_read(guest->fd, guest->dir, &text);
 
 	if (rc == -ENOENT || rc == -EACCES)
 		lack(&m->lacks, "its configuration of Proxmox VE, %s",

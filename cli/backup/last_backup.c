@@ -1,6 +1,6 @@
 #include "cli/backup/last_backup.h"
 
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 #include "cli/snapshots/schedule.h"
 #include "common/admin/last_backup.h"
 #include "common/base/clock.h"

@@ -16,7 +16,6 @@
 #define DAMAGE_ENDING ".damaged" /* of an empty file beside the directory of a run that has failed a check */
 #define EXPORT_ENDING ".qcow2"
 #define PART_ENDING ".part"
-#define CONFIG_BYTES_MAX (16u << 20)
 #define CLOCK_SLACK_MS 3600000u /* a clock that goes back by more was wrong */
 #define NOTE_SECONDS 10u /* the same as STALL_SECONDS, for what only tells the cluster of a result */
 #define STALL_SECONDS 60u /* work that waits so long for the datastore without any progress is given up */
@@ -32,18 +31,13 @@ static inline enum ctl_exit worse(enum ctl_exit a, enum ctl_exit b)
  * another. mem_free() *real. */
 MUST_CHECK int path_open(const char *path, char **real);
 const char *path_why(int rc);
-MUST_CHECK int dir_open(int dir, const char *name);
 MUST_CHECK int dir_make(int dir, const char *name); /* for its owner alone, unless it exists; opens it */
 MUST_CHECK int dir_remove(int dir, const char *name); /* with its files, if it has nothing else */
-MUST_CHECK int plain_open(int dir, const char *name); /* a regular file, for reading */
-MUST_CHECK int plain_read(int dir, const char *name, uint32_t most, struct span *out); /* span_free() it */
 MUST_CHECK int plain_write(int dir, const char *name, struct span text); /* replaces it, whole and durably */
 /* Opens it for writing, and makes it if it is missing. It then gets the owner of `like`, so that root leaves
  * nothing in a user's target that she cannot open. */
 MUST_CHECK int plain_touch(int dir, const char *name, const char *like);
 MUST_CHECK int plain_measure(int dir, const char *name, struct stored *out);
-MUST_CHECK int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off);
-void span_free(struct span *s);
 
 /* --- target.c --- */
 

@@ -2,7 +2,7 @@
 #include "cli/backup/last_backup.h"
 #include "cli/backup/private.h"
 
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 #include "common/base/clock.h"
 
 #define BACKUP_RESULT_FIELDS(X) \

@@ -2,7 +2,7 @@
  * is synced and renamed, and then the directory is synced. */
 #pragma once
 
-#include "common/base/base.h"
+#include "common/base/types.h"
 
 #include <stdio.h>
 
@@ -23,5 +23,15 @@ MUST_CHECK int dir_sync(int dir); /* succeeds also where directories cannot be s
 int parent_open(const char *path);
 bool parent_sync(const char *path);
 bool stream_close_synced(FILE *f); /* false also if an earlier write has failed */
+
+#define OPEN_FILE (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) /* root works in users' directories */
+#define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+
+/* These read, and follow no link in the last part of a name. They fail with a negative errno. */
+MUST_CHECK int dir_open(int dir, const char *name);
+MUST_CHECK int plain_open(int dir, const char *name); /* a regular file, for reading */
+MUST_CHECK int plain_read(int dir, const char *name, uint32_t most, struct span *out); /* span_free() it */
+MUST_CHECK int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off);
+void span_free(struct span *s);
 
 void shut(int fd); /* closes it, unless it is negative */

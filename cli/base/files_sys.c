@@ -108,3 +108,61 @@ bool files_replace(const char *path, const char *text)
 	free(real);
 	return good;
 }
+
+/* --- reading --- */
+
+int dir_open(int dir, const char *name)
+{
+	const int fd = openat(dir, name, OPEN_DIR);
+
+	return fd < 0 ? -errno : fd;
+}
+
+int read_all(int fd, uint8_t *to, uint64_t len, uint64_t off)
+{
+	for (uint64_t done = 0; done < len;) {
+		const ssize_t n = pread(fd, to + done, len - done, (off_t)(off + done));
+
+		if (n <= 0)
+			return n < 0 && errno != EBADMSG ? -errno : -EIO;
+		done += (uint64_t)n;
+	}
+	return 0;
+}
+
+/* To open a device can have effects, so it is looked at first. */
+int plain_open(int dir, const char *name)
+{
+	struct stat st;
+	int fd;
+
+	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return -errno;
+	if (!S_ISREG(st.st_mode))
+		return -EMEDIUMTYPE;
+	fd = openat(dir, name, O_RDONLY | OPEN_FILE);
+	return fd < 0 ? -errno : fd;
+}
+
+int plain_read(int dir, const char *name, uint32_t most, struct span *out)
+{
+	const int fd = plain_open(dir, name);
+	struct stat st = {0};
+	int rc = fd<0 ? fd : fstat(fd, &st) < 0 ? -errno : st.st_size>(off_t) most ? -EFBIG : 0;
+
+	*out = (struct span){0};
+	if (rc == 0) {
+		uint8_t *bytes = mem_new((size_t)st.st_size + 1);
+
+		*out = (struct span){bytes, (uint32_t)st.st_size};
+		rc = read_all(fd, bytes, out->len, 0);
+	}
+	shut(fd);
+	return rc;
+}
+
+void span_free(struct span *s)
+{
+	mem_free((void *)s->p);
+	*s = (struct span){0};
+}

@@ -1,6 +1,7 @@
 /* durability set: says what local durability puts at stake and asks, or takes it back and waits for that. */
 #include "cli/commands/durability.h"
 
+#include "cli/mount/guest_disks.h"
 #include "common/admin/limits.h"
 #include "common/admin/verbs/server_files.h"
 
@@ -149,6 +150,14 @@ static void say_gain(struct ctl *c, FILE *out, const struct durability_reply *pl
 	say_written(c, out, &plan->stakes.written);
 }
 
+static void say_other_disks(const char *given, const char *consequence)
+{
+	struct text_list paths = {0};
+
+	LIST_APPEND(ctl_arena(), &paths, given);
+	guests_notice_elsewhere(&paths, consequence);
+}
+
 static enum ctl_exit consent(struct ctl *c, const char *given, const struct durability_request *args)
 {
 	FILE *out = c->json ? stderr : stdout;
@@ -160,6 +169,8 @@ static enum ctl_exit consent(struct ctl *c, const char *given, const struct dura
 		return CTL_OK;
 	say_stakes(out, given, &plan);
 	say_gain(c, out, &plan);
+	say_other_disks(given, "It is not in this group, so after a takeover the guest's disks can be of "
+	                       "different instants");
 	return ctl_confirm(c) ? CTL_OK : CTL_DEGRADED;
 }
 
@@ -234,6 +245,8 @@ static enum ctl_exit set(struct ctl *c, const char *given)
 	if (!CALL_LEADER_ABOUT(c, ctl_shown(given), durability_set, &args, &done) ||
 	    (!args.local && !wait_for_logs(c, given, done.ino)))
 		return CTL_FAILED;
+	if (!args.local && done.changed)
+		say_other_disks(given, "It keeps the durability that it has");
 	if (c->json)
 		return PRINT_JSON(durability_reply, &done);
 	print_result(given, &done);

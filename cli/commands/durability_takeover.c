@@ -1,6 +1,7 @@
 /* durability takeover: gives up the last commits of groups whose home is lost. */
 #include "cli/commands/durability.h"
 
+#include "cli/mount/guest_disks.h"
 #include "common/base/clock.h"
 
 #include <stdio.h>
@@ -60,15 +61,19 @@ static void say_cost(FILE *out, const struct durability_group *group)
 static bool consent(const struct ctl *c, const struct durability_group_list *waiting)
 {
 	FILE *out = c->json ? stderr : stdout;
+	struct text_list paths = {0};
 	bool may_return = false;
 
 	FOR_EACH_IN(group, waiting) {
 		say_cost(out, group);
+		LIST_APPEND(ctl_arena(), &paths, group->setting.path);
 		may_return |= group->files.n > 0 && group->files.at[0]->cause == INTENT_CAUSE_SILENT;
 	}
 	fprintf(out, "The files are then as a power cut could have left them.%s\n",
 	        may_return ? " Those commits stay lost if the home comes back; waiting for it loses nothing."
 	                   : "");
+	guests_notice_elsewhere(&paths, "It is not in that group, so it can be of another instant, and may "
+	                                "need a takeover of its own");
 	return ctl_confirm(c);
 }
 

@@ -48,6 +48,7 @@ MUST_CHECK int call_level(int dir);
 MUST_CHECK int call_facts(int fd, struct facts *out);
 /* Of one path below `dir`. Only root may ask. The spans live until the thread's next call. */
 MUST_CHECK int call_last_known(int dir, const char *path, struct last_known *out);
+bool call_has_silent_writer(int dir, const char *path); /* a lookup would fence it; false if not known */
 /* Calls each() for the entries of `path` and of its directories, down to KNOWN_DEPTH_MAX levels, until that
  * returns false. The names are below `path`, and live until it returns. Only root may ask. */
 MUST_CHECK int call_last_known_below(int dir, const char *path,

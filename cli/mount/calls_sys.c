@@ -90,6 +90,13 @@ int call_last_known(int dir, const char *path, struct last_known *out)
 	return rc;
 }
 
+bool call_has_silent_writer(int dir, const char *path)
+{
+	struct last_known known;
+
+	return call_last_known(dir, path, &known) == 0 && known.flags & KNOWN_OLD;
+}
+
 int call_last_known_below(int dir, const char *path, bool (*each)(void *ctx, const struct last_known *k),
                           void *ctx)
 {

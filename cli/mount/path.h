@@ -3,6 +3,8 @@
 
 #include "cli/base/ctl.h"
 
+/* Without ".", ".." and double slashes; NULL: there is no working directory. mem_free() it. */
+char *ctl_absolute_path(const char *path);
 /* The path in the datastore that the user means: one below a mount of a datastore on this machine
  * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
  * mem_free() it. */

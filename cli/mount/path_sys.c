@@ -11,8 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* The absolute path without ".", ".." and double slashes; NULL: there is no working directory. */
-static char *absolute(const char *path)
+char *ctl_absolute_path(const char *path)
 {
 	char cwd[PATH_MAX] = "";
 	char *joined, *out;
@@ -75,7 +74,7 @@ bool ctl_is_on_mount(const char *real)
 
 char *ctl_mount_of(const char *path)
 {
-	char *whole = absolute(path), root[PROJECT_NAME_BYTES + 1];
+	char *whole = ctl_absolute_path(path), root[PROJECT_NAME_BYTES + 1];
 	const size_t len = whole ? mount_length(whole, root) : 0;
 
 	if (len > 0) {
@@ -88,7 +87,7 @@ char *ctl_mount_of(const char *path)
 
 char *ctl_datastore_path(const char *path)
 {
-	char *whole = absolute(path), *out, root[PROJECT_NAME_BYTES + 1] = "";
+	char *whole = ctl_absolute_path(path), *out, root[PROJECT_NAME_BYTES + 1] = "";
 	size_t skip = whole ? mount_length(whole, root) : 0;
 
 	if (skip > 0)

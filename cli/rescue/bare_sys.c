@@ -102,7 +102,7 @@ static const struct disk_ops ops = {
 	.abandon = abandon,
 };
 
-static int read_all(const struct disk_req *req)
+static int read_request(const struct disk_req *req)
 {
 	for (size_t done = 0; done < req->len;) {
 		const ssize_t n = req->file->fd < 0 ? 0 : pread(req->file->fd, (uint8_t *)req->iov[0].p + done,
@@ -121,7 +121,7 @@ static void run(struct bare *b)
 		struct disk_req *req = b->first;
 
 		b->first = req->backend[0];
-		req->result = req->op == DISK_READ ? read_all(req) : 0;
+		req->result = req->op == DISK_READ ? read_request(req) : 0;
 		disk_complete(&b->disk, req);
 	}
 }

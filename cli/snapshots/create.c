@@ -150,6 +150,10 @@ static enum ctl_exit create(struct ctl *c, const struct place *p)
 
 	if (snapshot_take(p, name) < 0)
 		return CTL_FAILED;
+	if (!p->file)
+		guest_notice_elsewhere(p->fd, p->dir,
+		                       "It is not in this snapshot, and its own is of another instant unless "
+		                       "the guest is paused for both");
 	if (!c->json) {
 		char *path = place_path(p, name, p->file);
 

@@ -76,3 +76,30 @@ bool covers_all(const struct place *p, bool each, const struct schedules *own)
 	names_free(&names);
 	return missed == 0;
 }
+
+/* False also if that is not known, as while the directory's host is partitioned. */
+static bool lacks_schedule(const char *disk)
+{
+	const char *slash = strrchr(disk, '/');
+	struct place p = {.given = disk,
+	                  .dir = mem_printf("%.*s", (int)(slash - disk), disk),
+	                  .file = mem_printf("%s", slash + 1)};
+	bool lacks;
+
+	p.fd = guest_open_quietly(p.dir);
+	lacks = p.fd >= 0 && fstat(p.fd, &p.st) == 0 && schedules_covering(&p).n == 0;
+	place_close(&p);
+	return lacks;
+}
+
+bool covers_disks_elsewhere(const struct place *guest)
+{
+	const struct text_list disks = guest_disks_elsewhere(guest->fd, guest->dir);
+	bool covers = true;
+
+	FOR_EACH_IN(disk, &disks)
+		if (lacks_schedule(disk))
+			covers = fail("%s gets no snapshots, since it is in another directory than %s",
+			              shown(disk, NULL), shown(guest->dir, NULL));
+	return covers;
+}

@@ -520,6 +520,8 @@ static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *
 	for (unsigned i = 0; i < t->n; i++)
 		r.disk[i] = (struct disk){&t->file[i], mem_printf("%s" ROLLBACK_ENDING, t->file[i].name),
 		                          .snapshot = -1, .live = -1};
+	if (!p->file)
+		guest_notice_elsewhere(p->fd, p->dir, "It stays as it is, unless you roll it back too");
 	if (!find_disks(&r))
 		code = CTL_FAILED;
 	else if (r.is_dry)

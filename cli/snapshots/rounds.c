@@ -1,7 +1,7 @@
 /* Runs the cluster's schedules: each mount, each schedule there, and each of its guests is a process. */
 #include "cli/snapshots/schedule.h"
 
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 #include "common/base/clock.h"
 #include "common/base/project.h"
 

@@ -124,6 +124,9 @@ static bool set(const struct ctl *c, const struct place *p, bool to_cluster, str
 		good = schedule_remove(p, local);
 	if (good && s->each)
 		(void)covers_all(p, true, &all);
+	else if (good && !p->file)
+		guest_notice_elsewhere(p->fd, p->dir,
+		                       "It needs a schedule of its own, whose snapshots are of other instants");
 	mem_free(all.at);
 	return good;
 }

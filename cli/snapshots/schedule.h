@@ -61,6 +61,8 @@ struct turn_result *turn_add(struct turn_result_list *turns, const char *dir, co
 
 /* False, after naming each, if a schedule misses something in `p` that may be a disk. `own`: those of `p`. */
 bool covers_all(const struct place *p, bool each, const struct schedules *own);
+/* False, after naming each, if the guest has a disk in another directory for which there is no schedule. */
+bool covers_disks_elsewhere(const struct place *guest);
 
 /* --- last_snapshots.c --- */
 

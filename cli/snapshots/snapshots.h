@@ -8,6 +8,7 @@
 #include "cli/base/command.h"
 #include "cli/host/system.h"
 #include "cli/mount/calls.h"
+#include "cli/mount/guest_disks.h"
 #include "cli/mount/path.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -21,8 +22,6 @@
 
 #define SNAPSHOTS_DIR ".snapshots"
 #define DISK_BYTES_MIN (1u << 20) /* a smaller file is taken for a note or a configuration */
-#define OPEN_FILE (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) /* root works in users' directories */
-#define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 /* --- place.c --- */
 

@@ -228,7 +228,7 @@ static void look_around(struct turn *t)
 			turn_judge(t->s, SCHEDULE_INCOMPLETE);
 		}
 	}
-	if (!t->p->file && !covers_all(t->p, false, &own))
+	if (!t->p->file && (!covers_all(t->p, false, &own) || !covers_disks_elsewhere(t->p)))
 		turn_judge(t->s, SCHEDULE_INCOMPLETE);
 	mem_free(own.at);
 }

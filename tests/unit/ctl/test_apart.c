@@ -1,5 +1,5 @@
 /* Jobs in processes of their own. */
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 #include "cli/snapshots/private.h"
 
 #include <criterion/criterion.h>

@@ -1,11 +1,15 @@
 /* Tells from /proc whether a child process is stuck in a request to a datastore. */
-#include "cli/snapshots/apart.h"
-#include "cli/snapshots/snapshots.h"
+#include "cli/base/files.h"
+#include "cli/mount/apart.h"
+#include "cli/mount/path.h"
 
+#include <fcntl.h>
 #include <glob.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
+#include <unistd.h>
 
 /* Of all its threads. */
 static uint64_t processor_ns(pid_t pid)

@@ -1,12 +1,16 @@
-#include "cli/snapshots/apart.h"
+#include "cli/mount/apart.h"
 
-#include "cli/snapshots/snapshots.h"
+#include "cli/base/ctl.h"
+#include "cli/base/files.h"
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define AT_ONCE 16u
 #define READ_BYTES 65536
