@@ -102,6 +102,7 @@
 	ROW(machine_list, TASK_MACHINES) \
 	ROW(machine_remove, TASK_MACHINES) \
 	ROW(machine_ok_to_stop, TASK_MAINTENANCE) \
+	ROW(machine_fenced, TASK_MAINTENANCE) \
 	ROW(wait, TASK_MAINTENANCE) \
 	ROW(upgrade, TASK_MAINTENANCE) \
 	ROW(scrub, TASK_MAINTENANCE) \

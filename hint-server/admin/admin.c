@@ -14,6 +14,7 @@ struct order {
 	struct msg reply;               /* the answer if all goes well, */
 	char *text;                     /* ... and the answer's text */
 	unsigned entries;               /* changes that are not applied yet */
+	uint64_t round;                 /* order_await_round(); 0: none */
 	enum status refused;            /* the status of one that was refused; else OK */
 	const char *(*explain)(enum status status); /* order_request() */
 };
@@ -214,6 +215,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(policy_times, policy_run_times),
 	ADMIN_HANDLER(policy_copies, policy_run_copies),
 	ADMIN_HANDLER(why, why_run),
+	ADMIN_HANDLER(fenced, fenced_run),
 	ADMIN_HANDLER(image_list, images_run),
 	ADMIN_HANDLER(rival, run_rival),
 	ADMIN_HANDLER(certs, certs_run_list),
@@ -275,6 +277,23 @@ void order_request(struct hint *h, const struct msg *op, const char *(*explain)(
 	o->explain = explain;
 }
 
+void order_await_round(struct hint *h)
+{
+	struct order *o = h->leader->admin.current;
+
+	CHECK(o->entries == 0);
+	o->round = leader_join_round(h);
+}
+
+void orders_run(struct hint *h)
+{
+	struct order *o, *next;
+
+	DL_FOREACH_SAFE(h->leader->admin.orders, o, next)
+		if (o->round && o->round <= h->leader->reads.confirmed)
+			order_answer(h, o);
+}
+
 static const char *explain_refusal(const struct order *o)
 {
 	if (o->explain)
@@ -317,6 +336,6 @@ void admin_recv(struct hint *h, const struct msg *m)
 	h->leader->admin.current = o;
 	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
 	h->leader->admin.current = NULL;
-	if (o->entries == 0)
+	if (o->entries == 0 && !o->round)
 		order_answer(h, o);
 }

@@ -26,6 +26,7 @@ struct admin_term {
 /* --- admin.c --- */
 void admin_recv(struct hint *h, const struct msg *m);
 void order_applied(struct hint *h, struct order *o, enum status status);
+void orders_run(struct hint *h);                         /* answers those whose round is confirmed */
 void orders_drop(struct hint *h, bool tell);             /* the term ends; tell: answer NOT_LEADER */
 
 /* --- purge.c --- */

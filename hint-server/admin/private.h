@@ -6,6 +6,7 @@
 #include "common/admin/verbs/why.h"
 #include "common/server/admin.h"
 #include "common/admin/verbs/drills.h"
+#include "common/admin/verbs/fenced.h"
 #include "common/admin/verbs/images.h"
 #include "common/admin/verbs/notify.h"
 #include "common/admin/verbs/projects.h"
@@ -18,6 +19,8 @@ bool admin_leads(struct admin_call *call); /* and is ready; else it rejects the 
 void order_propose(struct hint *h, const struct msg *op);
 /* The same for a change that has to recall leases first. explain() words any status but OK. */
 void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
+/* For a question: its answer is held until a majority has confirmed that this server still leads. */
+void order_await_round(struct hint *h);
 /* True if an administrator asks, or a member of the project that this server or command belongs to. */
 bool asker_owns(struct hint *h, project_t asker, server_id_t id);
 /* Finds the inode, or rejects the call. For a member, a path in another project does not exist. */
@@ -61,6 +64,9 @@ durability_takeover_handler durability_run_takeover;
 durability_show_handler durability_run_show;
 struct file_group durability_of_file(struct hint *h, struct arena *a, uint64_t ino); /* empty: it is in none */
 bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
+
+/* --- fenced.c --- */
+fenced_handler fenced_run;
 
 /* --- file.c, recover.c, why.c --- */
 file_show_handler file_run_show;

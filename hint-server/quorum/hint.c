@@ -147,6 +147,7 @@ static void settle(struct hint *h)
 		if (!h->leader->elected)
 			break;
 		beats_run(h);
+		orders_run(h);
 		if (!lease_drain_pauses(h)) {
 			requests_run(h);
 			proposals_submit(h);

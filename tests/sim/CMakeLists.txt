@@ -52,7 +52,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/qemu_mount.c clients/racers.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/faults_rooms.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
-		operators/takeover.c operators/undeleter.c operators/voting.c
+		operators/fence_agent.c operators/takeover.c operators/undeleter.c operators/voting.c
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_images.c
 		checks/check_level.c checks/check_order.c
@@ -146,6 +146,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(upgrade 21 SECONDS 10 --upgrade)
 		sim_seeds(cold 32 SECONDS 16 --cold --snapshots)
 		sim_seeds(votes 30 SECONDS 8 --votes)
+		sim_seeds(fenced 16 SECONDS 4 --fenced)
 		sim_seeds(lasting 8 SECONDS 10 --lasting)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
 		sim_seeds(year 8 SECONDS 16 --scenario year)

@@ -14,6 +14,7 @@
 #include "tests/sim/clients/guests.h"
 #include "tests/sim/faults/lasting.h"
 #include "tests/sim/mixed/mixed.h"
+#include "tests/sim/operators/fence_agent.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/scenarios/scenario.h"
@@ -452,6 +453,7 @@ void run(const struct run_options *o, struct run_result *out)
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);
 	cluster_init(c, &shape, o->tracing);
+	fence_agent_start(c, o);
 	if (o->scenario)
 		scenario_run(c, o->scenario);
 	else if (shape.mixed)

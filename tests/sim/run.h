@@ -10,6 +10,7 @@ struct run_options {
 	const char *scenario;        /* NULL: random faults */
 	bool nfs;                    /* every other client of data by NFS */
 	bool cold;                   /* the index of every core server is cold at random */
+	bool fenced;                 /* every run has a fence agent (fence_agent.h) */
 	bool lists;                  /* every run lists directories */
 	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool even;                   /* the distances are drawn for each link, never by regions */

@@ -7,6 +7,7 @@
 #include "common/base/mem.h"
 #include "common/base/trace.h"
 #include "tests/planted/planted.h"
+#include "tests/planted/quorum.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/mixed/mixed.h"
 #include "tests/sim/scenarios/scenario.h"
@@ -29,6 +30,7 @@ static const char usage[] =
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
         "  --cold        the index of every core server is cold at random\n"
+        "  --fenced      a fence agent asks the leaders all the time, as in most runs above seed 800000000\n"
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
         "  --rooms       every run has two rooms of several machines, with three or four copies\n"
         "  --shapes      every run has a small cluster: one or two sites with core servers\n"
@@ -83,6 +85,7 @@ static void plant_named(struct run_options *o, const char *name)
 	for (unsigned i = 0; i < ARRAY_LEN(b->bugs); i++)
 		plant(b->bugs[i]);
 	o->nfs |= b->bugs[0] / PLANTED_RANGE == PLANTED_NFS / PLANTED_RANGE;
+	o->fenced |= b->bugs[0] == HINT_BUG_FENCED_UNHEARD;
 }
 
 static void parse_pair(const char *text, char between, unsigned pair[2])
@@ -125,7 +128,7 @@ static void parse_share(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_COLD, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
+       OPT_LISTS, OPT_COLD, OPT_FENCED, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
 	OPT_ROOMS, OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
@@ -149,6 +152,7 @@ static const struct option options[] = {
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
         {"cold", no_argument, NULL, OPT_COLD},
+        {"fenced", no_argument, NULL, OPT_FENCED},
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
         {"even", no_argument, NULL, OPT_EVEN},
@@ -196,6 +200,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_COLD:
 		r->cold = true;
+		break;
+	case OPT_FENCED:
+		r->fenced = true;
 		break;
 	case OPT_LISTS:
 		r->lists = true;

@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_catalogs.h"
+#include "tests/sim/operators/fence_agent.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/machine.h"
 #include "tests/sim/world/sim_disk.h"
@@ -52,6 +53,10 @@ static int env_send(struct env *env, const struct msg *m)
 {
 	struct node *n = container_of(env, struct node, env);
 
+	if (m->dst == FENCE_AGENT_ID) {
+		fence_agent_recv(n, m);
+		return 0;
+	}
 	return n->keeper.left ? 0 : simnet_send(&n->c->net, n, m);
 }
 

@@ -1,6 +1,7 @@
 /* Links that flap end one session after the other before their server has reclaimed anything. */
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/operators/fence_agent.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 static session_id_t session_of(struct cluster *c, server_id_t server)
@@ -154,5 +155,27 @@ void scenario_a10_late_grant(struct cluster *c)
 	stage_finish(b, 2 * NSEC_SEC);
 	again->times = 0;
 	stage_finish(b, 8 * NSEC_SEC);
+	stage_end(c);
+}
+
+/* A session lapses, and the leader is paused and cut off. Its successor revives the session. Then the old
+ * leader wakes up, and finds the questions of a fence agent. */
+void scenario_h1(struct cluster *c)
+{
+	struct node *old = stage_start_led(c);
+	struct node *access = stage_access(c, old->site % 3 + 1);
+
+	fence_agent_start(c, &(struct run_options){.seed = c->shape.seed, .fenced = true});
+	stage_cut_hints(c, access->id, true);
+	stage_wait(c, c->shape.session_timeout + NSEC_SEC);
+	stage_expect(c, check_fence_over(c, access), "the session has lapsed");
+	old = stage_need_leader(c);
+	stage_cut_hints(c, access->id, false);
+	stage_cut(c, access->id, old->id, true);
+	stage_cut_hints(c, old->id, true);
+	node_pause(old, c->w.now + 10 * NSEC_SEC);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_expect(c, !check_fence_over(c, access), "the new leader has revived it");
+	stage_wait(c, 4 * NSEC_SEC);
 	stage_end(c);
 }
