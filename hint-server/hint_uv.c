@@ -64,12 +64,18 @@ void hint_server_too_old(struct server *s, server_id_t id)
 
 /* --- opening --- */
 
+static void audit(struct env *env UNUSED, const char *line)
+{
+	log_audit("audit.order", line);
+}
+
 static int core_config(const struct config *c, struct hint_config *out, char *why, size_t why_size)
 {
 	_Static_assert(CONFIG_HINTS_MAX <= HINT_VOTERS_MAX, "all hint servers fit");
 	memset(out, 0, sizeof(*out));
 	out->server = c->id;
 	out->cluster = c->cluster;
+	out->audit = audit;
 	out->voters = c->hints;
 	for (unsigned i = 0; i < c->hints; i++) {
 		out->voter[i].id = c->hint[i].id;

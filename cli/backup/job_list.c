@@ -139,6 +139,7 @@ static enum ctl_exit run(struct ctl *c, const char *operand UNUSED)
 
 const struct command command_backup_jobs = {
 	.words = "backup jobs",
+	.effect = COMMAND_READS,
 	.summary = "the nightly jobs of all machines, and their last results",
 	.help = "usage: distcloud backup jobs\n\n"
 		"Lists the nightly jobs that the cluster knows, with the time of each one's last result\n"

@@ -130,6 +130,7 @@ static enum ctl_exit run_list(struct ctl *c, const char *given)
 
 const struct command command_backup_list = {
 	.words = "backup list",
+	.effect = COMMAND_READS,
 	.operands = "DIRECTORY",
 	.summary = "the guests and runs in a target",
 	.help = "usage: distcloud backup list DIRECTORY [GUEST]\n\n"

@@ -243,6 +243,7 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 
 const struct command command_backup_prune = {
 	.words = "backup prune",
+	.effect = COMMAND_CHANGES,
 	.operands = "DIRECTORY",
 	.summary = "delete old backups now, by the rules of retention",
 	.help = "usage: distcloud backup prune [--keep NUMBER] [--min-age TIME] [--yes] DIRECTORY [GUEST]\n\n"

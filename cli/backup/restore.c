@@ -415,6 +415,7 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 
 const struct command command_backup_restore = {
 	.words = "backup restore",
+	.effect = COMMAND_CHANGES,
 	.operands = "DIRECTORY GUEST",
 	.summary = "a guest's files of one night",
 	.help = "usage: distcloud backup restore [--date DATE] --to DIRECTORY DIRECTORY GUEST [RUN]\n\n"

@@ -450,6 +450,7 @@ static const char help[] =
 
 const struct command command_backup_run = {
 	.words = "backup run",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "back up a guest, or all, to a directory elsewhere",
 	.help = help,

@@ -274,6 +274,7 @@ static const char schedule_help[] =
 
 const struct command command_backup_schedule = {
 	.words = "backup schedule",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "do that every night, from this machine",
 	.help = schedule_help,
@@ -288,6 +289,7 @@ const struct command command_backup_schedule = {
 
 const struct command command_backup_unschedule = {
 	.words = "backup unschedule",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "end that",
 	.help = "usage: distcloud backup unschedule [--machine NAME] [--yes] PATH\n\n"

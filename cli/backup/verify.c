@@ -180,6 +180,7 @@ static enum ctl_exit run_verify(struct ctl *c, const char *given)
 
 const struct command command_backup_verify = {
 	.words = "backup verify",
+	.effect = COMMAND_READS,
 	.operands = "DIRECTORY",
 	.summary = "find changed bytes and missing files there",
 	.help = "usage: distcloud backup verify DIRECTORY [GUEST]\n\n"

@@ -28,6 +28,13 @@ enum command_flag {
 	COMMAND_UNPARSED = 1 << 3,
 };
 
+/* Whether the audit log has a command. A test refuses a description that does not say (trap U7). */
+enum command_effect {
+	COMMAND_READS = 1,
+	COMMAND_CHANGES, /* the cluster or this machine; or it copies data out */
+	COMMAND_ROUTINE, /* a timer runs it all day, for a setting that was logged when it was made (trap U5) */
+};
+
 /* What a command prints with --json. distcloud-json(7) is made from these. */
 struct command_result {
 	const struct schema *(*schema)(void);
@@ -42,6 +49,10 @@ struct command {
 	const char *operands; /* for the list of commands: "ID"; NULL: none */
 	const char *summary;  /* its line in that list; NULL: it is another name for a command, and has none */
 	const char *help;     /* for COMMAND --help; begins with "usage: distcloud WORDS" */
+
+	enum command_effect effect;
+	const struct command_option *changes_with; /* without this option it only reads; may be left out */
+	bool secret_arguments;                     /* the audit log leaves them out */
 
 	unsigned arguments_min, arguments_max;
 	bool takes_list; /* commas separate its arguments too */

@@ -251,6 +251,7 @@ static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 
 const struct command command_cert = {
 	.words = "cert",
+	.effect = COMMAND_READS,
 	.help = "usage: distcloud cert\n\n"
 	        "The same as distcloud cert show.\n",
 	.results = RESULT(cert_view),
@@ -264,6 +265,7 @@ static const char cert_show_help[] =
 
 const struct command command_cert_show = {
 	.words = "cert show",
+	.effect = COMMAND_READS,
 	.summary = "whether TLS is used, and every certificate",
 	.help = cert_show_help,
 	.results = RESULT(cert_view),
@@ -278,6 +280,7 @@ static const char cert_offer_help[] =
 
 const struct command command_cert_offer = {
 	.words = "cert offer",
+	.effect = COMMAND_CHANGES,
 	.summary = "turn TLS on while everything runs: make a CA and certificates",
 	.help = cert_offer_help,
 	.results = RESULT(cert_view),
@@ -291,6 +294,7 @@ static const char cert_demand_help[] =
 
 const struct command command_cert_demand = {
 	.words = "cert demand",
+	.effect = COMMAND_CHANGES,
 	.summary = "refuse whoever has no certificate",
 	.help = cert_demand_help,
 	.results = RESULT(cert_view),
@@ -304,6 +308,7 @@ static const char cert_withdraw_help[] =
 
 const struct command command_cert_withdraw = {
 	.words = "cert withdraw",
+	.effect = COMMAND_CHANGES,
 	.summary = "undo cert demand, or cert offer",
 	.help = cert_withdraw_help,
 	.results = RESULT(cert_view),
@@ -318,6 +323,7 @@ static const char cert_renew_help[] =
 
 const struct command command_cert_renew = {
 	.words = "cert renew",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID",
 	.summary = "replace a server's key and certificate; also all, or admin",
 	.help = cert_renew_help,
@@ -335,6 +341,7 @@ static const char cert_revoke_help[] =
 
 const struct command command_cert_revoke = {
 	.words = "cert revoke",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID",
 	.summary = "shut a server or an administrator out",
 	.help = cert_revoke_help,

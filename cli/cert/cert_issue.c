@@ -342,6 +342,7 @@ static const char cert_issue_help[] =
 
 const struct command command_cert_issue = {
 	.words = "cert issue",
+	.effect = COMMAND_CHANGES,
 	.operands = "SERVER",
 	.summary = "a certificate for a new server here; admin: for this command",
 	.help = cert_issue_help,

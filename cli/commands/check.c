@@ -276,6 +276,7 @@ static const char check_help[] =
 
 const struct command command_check = {
 	.words = "check",
+	.effect = COMMAND_READS,
 	.operands = "[CONFIG]",
 	.summary = "what is wrong with a configuration; --network measures the network",
 	.help = check_help,

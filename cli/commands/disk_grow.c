@@ -243,6 +243,7 @@ static enum ctl_exit run(struct ctl *c, const char *which)
 
 const struct command command_disk_grow = {
 	.words = "disk grow",
+	.effect = COMMAND_CHANGES,
 	.operands = "SERVER",
 	.summary = "let a core server of an earlier release use more than 16 TiB",
 	.help = "usage: distcloud disk grow [--yes] SERVER\n\n"

@@ -132,6 +132,7 @@ static const char site_remove_help[] =
 
 const struct command command_site_remove = {
 	.words = "site remove",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "move all replicas out of a site, for good",
 	.help = site_remove_help,
@@ -148,6 +149,7 @@ const struct command command_site_remove = {
 
 const struct command command_site_restore = {
 	.words = "site restore",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "undo site remove",
 	.help = "usage: distcloud site restore [--yes] NAME\n\n"
@@ -170,6 +172,7 @@ static const char server_drain_help[] =
 
 const struct command command_server_drain = {
 	.words = "server drain",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID",
 	.summary = "move all replicas off a core server",
 	.help = server_drain_help,
@@ -187,6 +190,7 @@ static const char server_undrain_help[] =
 
 const struct command command_server_undrain = {
 	.words = "server undrain",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID",
 	.summary = "undo server drain",
 	.help = server_undrain_help,
@@ -208,6 +212,7 @@ static const char server_forget_help[] =
 
 const struct command command_server_forget = {
 	.words = "server forget",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID",
 	.summary = "stop listing a server that was taken away for good",
 	.help = server_forget_help,

@@ -40,6 +40,7 @@ static enum ctl_exit ctl_drill(struct ctl *c, const char *first UNUSED)
 
 const struct command command_drill = {
 	.words = "drill",
+	.effect = COMMAND_CHANGES,
 	.operands = "...",
 	.summary = "rehearse disasters with real servers in networks of their own",
 	.arguments_max = ARGUMENTS_ANY,

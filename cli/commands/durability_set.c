@@ -274,6 +274,7 @@ static const char help[] =
 
 const struct command command_durability_set = {
 	.words = "durability set",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH HOW",
 	.summary = "local: fsync waits only for the writer's site; default: as before",
 	.help = help,

@@ -118,6 +118,7 @@ static const char help[] =
 
 const struct command command_durability_show = {
 	.words = "durability show",
+	.effect = COMMAND_READS,
 	.operands = "[PATH]",
 	.summary = "what holds now, and how far the other sites are behind",
 	.help = help,

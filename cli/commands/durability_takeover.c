@@ -139,6 +139,7 @@ static const char help[] =
 
 const struct command command_durability_takeover = {
 	.words = "durability takeover",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "go on without a lost site, and give up its last commits",
 	.help = help,

@@ -169,6 +169,7 @@ static const char file_show_help[] =
 
 const struct command command_file_show = {
 	.words = "file show",
+	.effect = COMMAND_READS,
 	.operands = "PATH",
 	.summary = "one file: size, home, replica sites, lease, blocks per server, stale blocks",
 	.help = file_show_help,

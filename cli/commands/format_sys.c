@@ -270,6 +270,7 @@ static const char format_help[] =
 
 const struct command command_format = {
 	.words = "format",
+	.effect = COMMAND_CHANGES,
 	.operands = "[SERVER]",
 	.summary = "make the directories of this machine's new servers (also: init)",
 	.help = format_help,
@@ -280,6 +281,7 @@ const struct command command_format = {
 
 const struct command command_init = {
 	.words = "init",
+	.effect = COMMAND_CHANGES,
 	.help = "usage: distcloud init [SERVER]\n\n"
 	        "The same as distcloud format.\n",
 	.arguments_max = 1,

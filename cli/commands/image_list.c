@@ -391,6 +391,7 @@ static const char help[] =
 
 const struct command command_image_list = {
 	.words = "image list",
+	.effect = COMMAND_READS,
 	.operands = "[DIR]",
 	.summary = "the images, their space, and the machines that use them",
 	.help = help,

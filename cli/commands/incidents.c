@@ -142,6 +142,7 @@ static const char incidents_help[] =
 
 const struct command command_incidents = {
 	.words = "incidents",
+	.effect = COMMAND_READS,
 	.summary = "stalls and outages, with their causes; --since TIME for the recent ones",
 	.help = incidents_help,
 	.options = OPTIONS(&option_since),

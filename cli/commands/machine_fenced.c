@@ -113,6 +113,7 @@ static const char help[] =
 
 const struct command command_machine_fenced = {
 	.words = "machine fenced",
+	.effect = COMMAND_READS,
 	.operands = "NAME",
 	.summary = "whether a machine's guests may start elsewhere; it fences nothing",
 	.help = help,

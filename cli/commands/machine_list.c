@@ -235,6 +235,7 @@ static enum ctl_exit run_disks(struct ctl *c, const char *argument UNUSED)
 
 const struct command command_machine_list = {
 	.words = "machine list",
+	.effect = COMMAND_READS,
 	.summary = "the machines, their servers and their space",
 	.help = "usage: distcloud machine list\n\n"
 		"Lists the machines by name, with their site, vote, space and servers. A machine is up,\n"
@@ -246,6 +247,7 @@ const struct command command_machine_list = {
 
 const struct command command_disk_list = {
 	.words = "disk list",
+	.effect = COMMAND_READS,
 	.summary = "the disks of all machines, with their directories",
 	.help = "usage: distcloud disk list\n\n"
 		"Lists the disks: machine, name, the id and state of the core server, space and directory.\n"

@@ -253,6 +253,7 @@ static enum ctl_exit run_migrate(struct ctl *c, const char *first UNUSED)
 
 const struct command command_nbd_uri = {
 	.words = "nbd uri",
+	.effect = COMMAND_READS,
 	.operands = "PATH",
 	.summary = "the URI of an image, for QEMU and libnbd's tools",
 	.help = "usage: distcloud nbd uri [--format raw|qcow2] [--read-only] PATH\n\n"
@@ -271,6 +272,7 @@ const struct command command_nbd_uri = {
 
 const struct command command_nbd_xml = {
 	.words = "nbd xml",
+	.effect = COMMAND_READS,
 	.operands = "PATH",
 	.summary = "the same as a disk for libvirt",
 	.help = "usage: distcloud nbd xml [--format raw|qcow2] [--read-only] [--target DEVICE] PATH\n\n"
@@ -288,6 +290,7 @@ const struct command command_nbd_xml = {
 
 const struct command command_nbd_migrate = {
 	.words = "nbd migrate",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH...",
 	.summary = "announce a guest's live migration",
 	.help = "usage: distcloud nbd migrate [--to HOST] PATH...\n\n"

@@ -300,6 +300,7 @@ static enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first UNUSED
 
 const struct command command_site_ok_to_stop = {
 	.words = "site ok-to-stop",
+	.effect = COMMAND_READS,
 	.operands = "NAME...",
 	.summary = "whether all servers of a site can be stopped now",
 	.help = "usage: distcloud site ok-to-stop [--idle] NAME...\n\n"
@@ -320,6 +321,7 @@ static const char server_ok_to_stop_help[] =
 
 const struct command command_server_ok_to_stop = {
 	.words = "server ok-to-stop",
+	.effect = COMMAND_READS,
 	.operands = "ID...",
 	.summary = "whether these servers can be stopped together now without harm",
 	.help = server_ok_to_stop_help,
@@ -334,6 +336,7 @@ const struct command command_server_ok_to_stop = {
 
 const struct command command_machine_ok_to_stop = {
 	.words = "machine ok-to-stop",
+	.effect = COMMAND_READS,
 	.operands = "NAME...",
 	.summary = "whether a machine can be stopped now, and which images it uses",
 	.help = "usage: distcloud machine ok-to-stop [--idle] NAME...\n\n"

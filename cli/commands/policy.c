@@ -183,6 +183,7 @@ static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 
 const struct command command_policy_show = {
 	.words = "policy show",
+	.effect = COMMAND_READS,
 	.summary = "scrubs, rebuilds, the trash, two sites, copies, compression",
 	.help = "usage: distcloud policy show\n\n"
 	        "Says what happens when one of exactly two data sites is away, whether file data is\n"
@@ -213,6 +214,7 @@ static const char policy_set_help[] =
 
 const struct command command_policy_set = {
 	.words = "policy set",
+	.effect = COMMAND_CHANGES,
 	.summary = "change these, or which site is preferred",
 	.help = policy_set_help,
 	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,

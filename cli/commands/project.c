@@ -199,6 +199,7 @@ static const char project_create_help[] =
 
 const struct command command_project_create = {
 	.words = "project create",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "a directory for a team, with its own hypervisors, quotas, sites and limits",
 	.help = project_create_help,
@@ -216,6 +217,7 @@ static const char project_set_help[] =
 
 const struct command command_project_set = {
 	.words = "project set",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "change its quotas, sites, limits or NFS networks",
 	.help = project_set_help,
@@ -228,6 +230,7 @@ const struct command command_project_set = {
 
 const struct command command_project_list = {
 	.words = "project list",
+	.effect = COMMAND_READS,
 	.summary = "the projects, and what they use",
 	.help = "usage: distcloud project list\n\n"
 	        "Lists the projects with their usage, throughput and sites.\n",
@@ -241,6 +244,7 @@ static const char project_show_help[] =
 
 const struct command command_project_show = {
 	.words = "project show",
+	.effect = COMMAND_READS,
 	.operands = "NAME",
 	.summary = "one project: usage, throttling, sites, members",
 	.help = project_show_help,
@@ -257,6 +261,7 @@ static const char project_remove_help[] =
 
 const struct command command_project_remove = {
 	.words = "project remove",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "remove an empty project; with --delete-files any",
 	.help = project_remove_help,

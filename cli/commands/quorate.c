@@ -146,6 +146,7 @@ static const char quorate_help[] =
 
 const struct command command_quorate = {
 	.words = "quorate",
+	.effect = COMMAND_READS,
 	.summary = "whether this machine's side serves, by exit code and at once",
 	.help = quorate_help,
 	.flags = COMMAND_NO_HINTS, /* it has no time for a slow disk */

@@ -119,6 +119,7 @@ static const char rebalance_status_help[] =
 
 const struct command command_rebalance_status = {
 	.words = "rebalance status",
+	.effect = COMMAND_READS,
 	.summary = "how many files still move to new core servers, and for how long",
 	.help = rebalance_status_help,
 	.flags = COMMAND_WHOLE_CLUSTER,
@@ -134,6 +135,7 @@ static const char rebalance_start_help[] =
 
 const struct command command_rebalance_start = {
 	.words = "rebalance start",
+	.effect = COMMAND_CHANGES,
 	.summary = "start moving them now, not 10 minutes after the last was added",
 	.help = rebalance_start_help,
 	.results = RESULT(change_reply),
@@ -147,6 +149,7 @@ static const char rebalance_stop_help[] =
 
 const struct command command_rebalance_stop = {
 	.words = "rebalance stop",
+	.effect = COMMAND_CHANGES,
 	.summary = "leave them where they are, until rebalance start",
 	.help = rebalance_stop_help,
 	.results = RESULT(change_reply),

@@ -50,6 +50,7 @@ static const char rebuild_pause_help[] =
 
 const struct command command_rebuild_pause = {
 	.words = "rebuild pause",
+	.effect = COMMAND_CHANGES,
 	.operands = "[TIME]",
 	.summary = "rebuild no dead disk during maintenance",
 	.help = rebuild_pause_help,
@@ -60,6 +61,7 @@ const struct command command_rebuild_pause = {
 
 const struct command command_rebuild_resume = {
 	.words = "rebuild resume",
+	.effect = COMMAND_CHANGES,
 	.summary = "end that pause before its time",
 	.help = "usage: distcloud rebuild resume\n\n"
 		"Ends a pause. Disks that have been down for longer than policy set --rebuild-after allows\n"

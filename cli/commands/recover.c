@@ -215,6 +215,8 @@ static const char file_recover_help[] =
 
 const struct command command_file_recover = {
 	.words = "file recover",
+	.effect = COMMAND_CHANGES,
+	.changes_with = &option_accept_loss,
 	.operands = "PATH",
 	.summary = "what is left of a file that lost its replicas; --accept-loss recovers that",
 	.help = file_recover_help,

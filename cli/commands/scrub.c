@@ -145,6 +145,7 @@ static const char scrub_help[] =
 
 const struct command command_scrub = {
 	.words = "scrub",
+	.effect = COMMAND_CHANGES,
 	.summary = "verify every stored page on every core server, in the background",
 	.help = scrub_help,
 	.flags = COMMAND_WHOLE_CLUSTER,
@@ -154,6 +155,7 @@ const struct command command_scrub = {
 
 const struct command command_scrub_stop = {
 	.words = "scrub stop",
+	.effect = COMMAND_CHANGES,
 	.summary = "end the scrubs that are running",
 	.help = "usage: distcloud scrub stop\n\n"
 	        "Ends the scrub on every core server that runs one. Its next one begins a period later,\n"
@@ -165,6 +167,7 @@ const struct command command_scrub_stop = {
 
 const struct command command_scrub_status = {
 	.words = "scrub status",
+	.effect = COMMAND_READS,
 	.summary = "how far that is, what it found and what waits for repair",
 	.help = "usage: distcloud scrub status\n\n"
 	        "Shows for each core server how far its present or last scrub got, how many bad pages were\n"

@@ -118,6 +118,7 @@ static enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 
 const struct command command_server_show = {
 	.words = "server show",
+	.effect = COMMAND_READS,
 	.operands = "ID",
 	.summary = "one server's counters: loop, connections, buffers, log, its work",
 	.help = "usage: distcloud server show ID\n\n"

@@ -128,6 +128,7 @@ static const char site_add_help[] =
 
 const struct command command_site_add = {
 	.words = "site add",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "add a site, as the configuration describes it",
 	.help = site_add_help,
@@ -146,6 +147,7 @@ static const char site_formatted_help[] =
 
 const struct command command_site_formatted = {
 	.words = "site formatted",
+	.effect = COMMAND_READS,
 	.summary = "the sections that a replaced hint server has to be formatted with",
 	.help = site_formatted_help,
 	.flags = COMMAND_WHOLE_CLUSTER,

@@ -348,6 +348,7 @@ static const char status_help[] =
 
 const struct command command_status = {
 	.words = "status",
+	.effect = COMMAND_READS,
 	.summary = "the cluster: votes, leader, files, sites, servers, space",
 	.help = status_help,
 	.results = RESULT(cluster_status),
@@ -356,6 +357,7 @@ const struct command command_status = {
 
 const struct command command_site_list = {
 	.words = "site list",
+	.effect = COMMAND_READS,
 	.summary = "sites and their space",
 	.help = "usage: distcloud site list\n\n"
 	        "Lists the sites, their servers, how many of these are up, and their space.\n",
@@ -372,6 +374,7 @@ static const char server_list_help[] =
 
 const struct command command_server_list = {
 	.words = "server list",
+	.effect = COMMAND_READS,
 	.summary = "servers and their state",
 	.help = server_list_help,
 	.results = RESULT(server_rows),

@@ -214,6 +214,7 @@ static const char top_help[] =
 
 const struct command command_top = {
 	.words = "top",
+	.effect = COMMAND_READS,
 	.summary = "the busiest images, hypervisors and servers, refreshed",
 	.help = top_help,
 	.results = RESULT(overview),

@@ -252,6 +252,8 @@ static const char upgrade_help[] =
 
 const struct command command_upgrade = {
 	.words = "upgrade",
+	.effect = COMMAND_CHANGES,
+	.changes_with = &option_finish,
 	.summary = "who runs which release, and what to restart next; --finish ends it",
 	.help = upgrade_help,
 	.options = OPTIONS(&option_finish),

@@ -157,6 +157,7 @@ static const char vote_add_help[] =
 
 const struct command command_vote_add = {
 	.words = "vote add",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID...",
 	.summary = "give hint servers a vote; --no-vote keeps them without one",
 	.help = vote_add_help,
@@ -176,6 +177,7 @@ static const char vote_remove_help[] =
 
 const struct command command_vote_remove = {
 	.words = "vote remove",
+	.effect = COMMAND_CHANGES,
 	.operands = "ID...",
 	.summary = "take hint servers out of the cluster, for good",
 	.help = vote_remove_help,
@@ -188,6 +190,7 @@ const struct command command_vote_remove = {
 
 const struct command command_vote_move = {
 	.words = "vote move",
+	.effect = COMMAND_CHANGES,
 	.operands = "OLD NEW",
 	.summary = "replace a hint server, running or lost, by another one",
 	.help = "usage: distcloud vote move OLD_ID NEW_ID\n\n"

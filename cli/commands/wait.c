@@ -192,6 +192,7 @@ static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
 
 const struct command command_wait = {
 	.words = "wait",
+	.effect = COMMAND_READS,
 	.summary = "until the datastore answers on this machine, as guests do at boot",
 	.help = "usage: distcloud wait [--timeout TIME]\n\n"
 		"Waits until this machine's access servers reach a majority of the voters, and enough core\n"

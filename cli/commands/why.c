@@ -528,6 +528,7 @@ static const char why_help[] =
 
 const struct command command_why = {
 	.words = "why",
+	.effect = COMMAND_READS,
 	.operands = "PATH",
 	.summary = "what keeps a file from being used, and what to do",
 	.help = why_help,

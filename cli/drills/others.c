@@ -116,6 +116,7 @@ static enum ctl_exit ctl_drill_hold(struct ctl *c, const char *unused UNUSED)
 
 const struct command command_drill_reports = {
 	.words = "drill reports",
+	.effect = COMMAND_READS,
 	.summary = "each drill's longest stall, recovery and check of the data",
 	.help = "usage: distcloud drill reports\n\n"
 	        "Lists the reports of the last 520 drills of distcloud drill now, the oldest first. The\n"
@@ -127,6 +128,7 @@ const struct command command_drill_reports = {
 
 const struct command command_drill_stop = {
 	.words = "drill stop",
+	.effect = COMMAND_CHANGES,
 	.summary = "undo the fault of the drill that is running",
 	.help = "usage: distcloud drill stop\n\n"
 	        "Aborts the drill that is running, from any machine. The schedule stays.\n",
@@ -137,6 +139,7 @@ const struct command command_drill_stop = {
 
 const struct command command_drill_hold = {
 	.words = "drill hold",
+	.effect = COMMAND_CHANGES,
 	.summary = "keep other drills away while you make one by hand",
 	.help = "usage: distcloud drill hold\n\n"
 	        "Counts as a drill until Ctrl-C or the end of its input, so that no other one begins. Drills\n"

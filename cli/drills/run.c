@@ -437,6 +437,7 @@ static const char now_help[] =
 
 const struct command command_drill_now = {
 	.words = "drill now",
+	.effect = COMMAND_CHANGES,
 	.summary = "pause or kill servers of the real cluster, and report",
 	.help = now_help,
 	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes, &option_scheduled, &option_on_time),

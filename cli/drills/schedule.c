@@ -167,6 +167,7 @@ static const char schedule_help[] =
 
 const struct command command_drill_schedule = {
 	.words = "drill schedule",
+	.effect = COMMAND_CHANGES,
 	.summary = "do that every week or night, with nobody awake",
 	.help = schedule_help,
 	.options = OPTIONS(&option_at, SETTINGS_OPTIONS),
@@ -178,6 +179,7 @@ const struct command command_drill_schedule = {
 
 const struct command command_drill_unschedule = {
 	.words = "drill unschedule",
+	.effect = COMMAND_CHANGES,
 	.summary = "end that",
 	.help = "usage: distcloud drill unschedule\n\n"
 	        "Ends the cluster's schedule of drills, from any machine, and the warnings about them. The\n"

@@ -192,6 +192,7 @@ static enum ctl_exit ctl_drill_revive(struct ctl *c, const char *unused UNUSED)
 
 const struct command command_drill_target = {
 	.words = "drill target",
+	.effect = COMMAND_CHANGES,
 	.summary = "this machine's part of a drill; systemd runs it",
 	.help = "usage: distcloud drill target\n\n"
 	        "If the leader has a drill for servers of this machine, it pauses or kills them, watches the\n"
@@ -202,6 +203,7 @@ const struct command command_drill_target = {
 
 const struct command command_drill_revive = {
 	.words = "drill revive",
+	.effect = COMMAND_CHANGES,
 	.summary = "undo a drill's fault on this machine, without a leader",
 	.help = "usage: distcloud drill revive\n\n"
 	        "Resumes or starts the servers of this machine that a drill has paused or killed, and no\n"

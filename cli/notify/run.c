@@ -321,6 +321,7 @@ static enum ctl_exit ctl_notify_test(struct ctl *c, const char *unused UNUSED)
 
 const struct command command_notify_run = {
 	.words = "notify run",
+	.effect = COMMAND_ROUTINE,
 	.summary = "send what is due; the timer calls it",
 	.help = "usage: distcloud notify run\n\n"
 		"On a voter's machine, compares the cluster's problems with those of its last run, and sends\n"
@@ -334,6 +335,7 @@ const struct command command_notify_run = {
 
 const struct command command_notify_test = {
 	.words = "notify test",
+	.effect = COMMAND_CHANGES,
 	.summary = "send a test from each voter's machine",
 	.help = "usage: distcloud notify test\n\n"
 		"Sends a test by mail and to the programs in /etc/distcloud/notify.d: at once if this machine\n"

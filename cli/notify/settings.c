@@ -157,6 +157,7 @@ static enum ctl_exit ctl_notify_show(struct ctl *c, const char *unused UNUSED)
 
 const struct command command_notify_set = {
 	.words = "notify set",
+	.effect = COMMAND_CHANGES,
 	.operands = "ADDRESS...",
 	.summary = "mail these addresses when a problem begins or ends",
 	.help = "usage: distcloud notify set [--after TIME] [--remind TIME|off] [ADDRESS...]\n\n"
@@ -177,6 +178,7 @@ const struct command command_notify_set = {
 
 const struct command command_notify_unset = {
 	.words = "notify unset",
+	.effect = COMMAND_CHANGES,
 	.summary = "mail nobody",
 	.help = "usage: distcloud notify unset\n\n"
 		"Removes the cluster's mail addresses. The programs in /etc/distcloud/notify.d go on.\n",
@@ -187,6 +189,7 @@ const struct command command_notify_unset = {
 
 const struct command command_notify_show = {
 	.words = "notify show",
+	.effect = COMMAND_READS,
 	.summary = "who is mailed, and whether each voter's machine can send",
 	.help = "usage: distcloud notify show\n\n"
 		"Shows the mail addresses, the delays, and what each voter's machine has reported last.\n",

@@ -68,6 +68,7 @@ static const char rescue_help[] =
 
 const struct command command_rescue = {
 	.words = "rescue",
+	.effect = COMMAND_CHANGES,
 	.operands = "DIRECTORY...",
 	.summary = "copy files out of core servers' disks, without a cluster; needs --to",
 	.help = rescue_help,

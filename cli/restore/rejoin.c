@@ -377,6 +377,8 @@ static const char catalog_rejoin_help[] =
 
 const struct command command_catalog_rejoin = {
 	.words = "catalog rejoin",
+	.effect = COMMAND_CHANGES,
+	.secret_arguments = true,
 	.operands = "[TOKEN]",
 	.summary = "after that, change this machine's servers over to it",
 	.help = catalog_rejoin_help,

@@ -352,6 +352,7 @@ static const char catalog_restore_help[] =
 
 const struct command command_catalog_restore = {
 	.words = "catalog restore",
+	.effect = COMMAND_CHANGES,
 	.operands = "SOURCE",
 	.summary = "when most votes are lost for good: a new catalog from a backup",
 	.help = catalog_restore_help,
@@ -370,6 +371,7 @@ static const char catalog_finish_help[] =
 
 const struct command command_catalog_finish = {
 	.words = "catalog finish",
+	.effect = COMMAND_CHANGES,
 	.summary = "end a restore: core servers delete what belongs to no file",
 	.help = catalog_finish_help,
 	.results = RESULT(change_reply),

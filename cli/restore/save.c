@@ -217,6 +217,7 @@ static const char catalog_save_help[] =
 
 const struct command command_catalog_save = {
 	.words = "catalog save",
+	.effect = COMMAND_CHANGES,
 	.operands = "FILE",
 	.summary = "write an image of the catalog, for a tape",
 	.help = catalog_save_help,
@@ -235,6 +236,7 @@ static const char catalog_verify_help[] =
 
 const struct command command_catalog_verify = {
 	.words = "catalog verify",
+	.effect = COMMAND_READS,
 	.operands = "FILE",
 	.summary = "check such an image",
 	.help = catalog_verify_help,

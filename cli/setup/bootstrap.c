@@ -149,6 +149,7 @@ static const char bootstrap_help[] =
 
 const struct command command_bootstrap = {
 	.words = "bootstrap",
+	.effect = COMMAND_CHANGES,
 	.summary = "make a new cluster on this machine, and start it",
 	.help = bootstrap_help,
 	.options = OPTIONS(MACHINE_OPTIONS, &setup_name),

@@ -311,6 +311,7 @@ static const char disk_add_help[] =
 
 const struct command command_disk_add = {
 	.words = "disk add",
+	.effect = COMMAND_CHANGES,
 	.operands = "DIR",
 	.summary = "store data on one more disk of this machine",
 	.help = disk_add_help,

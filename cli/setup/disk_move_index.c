@@ -185,6 +185,7 @@ static const char help[] =
 
 const struct command command_disk_move_index = {
 	.words = "disk move-index",
+	.effect = COMMAND_CHANGES,
 	.operands = "DISK DIR",
 	.summary = "move a stopped core server's journal and index to an SSD",
 	.help = help,

@@ -39,6 +39,7 @@ static const char help[] =
 
 const struct command command_disk_remove = {
 	.words = "disk remove",
+	.effect = COMMAND_CHANGES,
 	.operands = "DISK",
 	.summary = "move the data off a disk of this machine, and take it out",
 	.help = help,

@@ -667,6 +667,7 @@ static const char disk_replace_help[] =
 
 const struct command command_disk_replace = {
 	.words = "disk replace",
+	.effect = COMMAND_CHANGES,
 	.operands = "DISK [DIR]",
 	.summary = "replace a disk of this machine by one in its place, or in DIR",
 	.help = disk_replace_help,

@@ -93,6 +93,7 @@ static const char invite_help[] =
 
 const struct command command_invite = {
 	.words = "invite",
+	.effect = COMMAND_CHANGES,
 	.summary = "print the line that adds one more machine",
 	.help = invite_help,
 	.options = OPTIONS(&option_valid, &option_project),

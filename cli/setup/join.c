@@ -438,6 +438,8 @@ static const char join_help[] =
 
 const struct command command_join = {
 	.words = "join",
+	.effect = COMMAND_CHANGES,
+	.secret_arguments = true,
 	.operands = "TOKEN",
 	.summary = "add this machine: as a new site, to a site, or as a witness",
 	.help = join_help,

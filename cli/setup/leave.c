@@ -491,6 +491,7 @@ static const char leave_help[] =
 
 const struct command command_leave = {
 	.words = "leave",
+	.effect = COMMAND_CHANGES,
 	.summary = "take this machine out of its cluster",
 	.help = leave_help,
 	.options = OPTIONS(&option_less_safety),

@@ -307,6 +307,7 @@ static const char machine_remove_help[] =
 
 const struct command command_machine_remove = {
 	.words = "machine remove",
+	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
 	.summary = "take a dead machine out of the cluster",
 	.help = machine_remove_help,

@@ -263,6 +263,7 @@ static const char create_help[] =
 
 const struct command command_snapshot_create = {
 	.words = "snapshot create",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH NAME",
 	.summary = "take a snapshot of a file, or of a guest's directory",
 	.help = create_help,
@@ -277,6 +278,7 @@ const struct command command_snapshot_create = {
 
 const struct command command_clone = {
 	.words = "clone",
+	.effect = COMMAND_CHANGES,
 	.operands = "SOURCE TARGET",
 	.summary = "a writable copy at once, which stores only its changes",
 	.help = "usage: distcloud clone SOURCE TARGET\n\n"

@@ -141,6 +141,7 @@ static const char help[] =
 
 const struct command command_snapshot_delete = {
 	.words = "snapshot delete",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH NAME",
 	.summary = "delete one",
 	.help = help,

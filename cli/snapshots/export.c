@@ -566,6 +566,7 @@ static const char *check_export(const struct ctl *c)
 
 const struct command command_snapshot_diff = {
 	.words = "snapshot diff",
+	.effect = COMMAND_READS,
 	.operands = "OLD NEW",
 	.summary = "the ranges that have changed between two",
 	.help = "usage: distcloud snapshot diff OLD NEW\n\n"
@@ -592,6 +593,7 @@ static const char export_help[] =
 
 const struct command command_snapshot_export = {
 	.words = "snapshot export",
+	.effect = COMMAND_CHANGES,
 	.operands = "NEW",
 	.summary = "write one as a qcow2 file, whole or only its changes",
 	.help = export_help,

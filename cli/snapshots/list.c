@@ -157,6 +157,7 @@ static const char help[] =
 
 const struct command command_snapshot_list = {
 	.words = "snapshot list",
+	.effect = COMMAND_READS,
 	.operands = "PATH",
 	.summary = "the snapshots, the space that they hold, and the schedules",
 	.help = help,

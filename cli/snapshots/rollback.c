@@ -561,6 +561,7 @@ static const char help[] =
 
 const struct command command_snapshot_rollback = {
 	.words = "snapshot rollback",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH NAME",
 	.summary = "return a stopped guest's disks to one",
 	.help = help,

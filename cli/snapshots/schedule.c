@@ -370,6 +370,7 @@ static const char schedule_help[] =
 
 const struct command command_snapshot_schedule = {
 	.words = "snapshot schedule",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "take one every hour, day or week, and keep the newest",
 	.help = schedule_help,
@@ -384,6 +385,7 @@ const struct command command_snapshot_schedule = {
 
 const struct command command_snapshot_unschedule = {
 	.words = "snapshot unschedule",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "end that",
 	.help = "usage: distcloud snapshot unschedule [--each] [--every hour|day|week] PATH\n\n"
@@ -400,6 +402,7 @@ const struct command command_snapshot_unschedule = {
 
 const struct command command_snapshot_run = {
 	.words = "snapshot run",
+	.effect = COMMAND_ROUTINE,
 	.operands = "[PATH]",
 	.summary = "take those that are due now, as the timer does",
 	.help = "usage: distcloud snapshot run [PATH]\n\n"

@@ -193,6 +193,7 @@ static enum ctl_exit run(struct ctl *c, const char *path)
 
 const struct command command_snapshot_schedules = {
 	.words = "snapshot schedules",
+	.effect = COMMAND_READS,
 	.operands = "[DIRECTORY]",
 	.summary = "all schedules, and how they are doing",
 	.help = "usage: distcloud snapshot schedules [DIRECTORY]\n\n"

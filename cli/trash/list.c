@@ -111,6 +111,7 @@ static const char help[] =
 
 const struct command command_trash_list = {
 	.words = "trash list",
+	.effect = COMMAND_READS,
 	.operands = "[PATH]",
 	.summary = "what was deleted, and can be restored",
 	.help = help,

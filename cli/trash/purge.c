@@ -162,6 +162,7 @@ static const char help[] =
 
 const struct command command_trash_purge = {
 	.words = "trash purge",
+	.effect = COMMAND_CHANGES,
 	.operands = "[PATH]",
 	.summary = "delete for good what is in the trash",
 	.help = help,

@@ -286,6 +286,7 @@ static const char help[] =
 
 const struct command command_trash_restore = {
 	.words = "trash restore",
+	.effect = COMMAND_CHANGES,
 	.operands = "PATH",
 	.summary = "bring a deleted file or directory back",
 	.help = help,

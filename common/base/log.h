@@ -14,6 +14,8 @@ enum log_level { LOG_ERROR, LOG_WARN, LOG_INFO, LOG_DEBUG };
 void log_init(const char *who, enum log_level up_to);
 MUST_CHECK int log_level_parse(const char *text, enum log_level *out); /* -EINVAL */
 void log_line(enum log_level level, const char *key, const char *fmt, ...) PRINTF(3, 4);
+/* A line of the audit log, which neither the level nor the limit leaves out (trap U1). */
+void log_audit(const char *key, const char *text);
 /* An escaped line without time, key or limit: why a program fails, or what a library says. */
 void log_plain(enum log_level level, const char *fmt, ...) PRINTF(2, 3);
 void log_trace(void); /* the calling thread's trace ring */

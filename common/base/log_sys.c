@@ -103,16 +103,30 @@ static bool admit(const char *key, unsigned *left_out)
 	return true;
 }
 
+static void put_line(enum log_level level, const char *key, const char *raw, unsigned left_out)
+{
+	char stamp[32], text[LINE_BYTES - FRAME_BYTES], more[48] = "", line[LINE_BYTES];
+	const uint64_t now = (uint64_t)clock_wall();
+	const time_t seconds = (time_t)(now / (uint64_t)NSEC_SEC);
+	struct tm tm;
+	int len;
+
+	gmtime_r(&seconds, &tm);
+	strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &tm);
+	if (left_out > 0)
+		snprintf(more, sizeof(more), " (%u such lines left out)", left_out);
+	len = snprintf(line, sizeof(line), "%s%s.%03uZ %s %s %.64s: %s%s\n", priority(level), stamp,
+	               (unsigned)(now / (uint64_t)NSEC_MSEC % 1000), level_name[level], server_name, key,
+	               text_escape(text, sizeof(text), raw), more);
+	log_queue_put(line, (size_t)len);
+}
+
 void log_line(enum log_level level, const char *key, const char *fmt, ...)
 {
-	char stamp[32], raw[TEXT_BYTES], text[LINE_BYTES - FRAME_BYTES], more[48] = "", line[LINE_BYTES];
+	char raw[TEXT_BYTES];
 	unsigned left_out;
 	bool admitted;
-	uint64_t now;
-	time_t seconds;
-	struct tm tm;
 	va_list ap;
-	int len;
 
 	if (level > level_max)
 		return;
@@ -125,16 +139,15 @@ void log_line(enum log_level level, const char *key, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(raw, sizeof(raw), fmt, ap);
 	va_end(ap);
-	now = (uint64_t)clock_wall();
-	seconds = (time_t)(now / (uint64_t)NSEC_SEC);
-	gmtime_r(&seconds, &tm);
-	strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &tm);
-	if (left_out > 0)
-		snprintf(more, sizeof(more), " (%u such lines left out)", left_out);
-	len = snprintf(line, sizeof(line), "%s%s.%03uZ %s %s %.64s: %s%s\n", priority(level), stamp,
-	               (unsigned)(now / (uint64_t)NSEC_MSEC % 1000), level_name[level], server_name, key,
-	               text_escape(text, sizeof(text), raw), more);
-	log_queue_put(line, (size_t)len);
+	put_line(level, key, raw, left_out);
+}
+
+void log_audit(const char *key, const char *text)
+{
+	pthread_mutex_lock(&lock);
+	counts.lines[LOG_INFO]++;
+	pthread_mutex_unlock(&lock);
+	put_line(LOG_INFO, key, text, 0);
 }
 
 void log_plain(enum log_level level, const char *fmt, ...)

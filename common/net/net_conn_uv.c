@@ -233,6 +233,25 @@ static bool is_forbidden(struct conn *c, const struct msg *m)
 	return true;
 }
 
+/* For the audit log. What a command says of itself is replaced, and a relay is believed only if it has a
+ * certificate (trap U6). False: the message has become too long to be relayed. */
+static bool name_sender(const struct conn *c, struct msg *m)
+{
+	const struct tls_name *name = keys_of_peer(c);
+
+	if (m->src == c->peer) {
+		const char *sender = name && name->machine[0] ? name->machine : c->addr;
+
+		m->admin.cert = name ? name->id : 0;
+		m->admin.sender = (struct span){(const uint8_t *)sender, (uint32_t)strlen(sender)};
+		if (c->net->config.levels->cluster >= LEVEL_AUDIT) /* an older form would lose both */
+			m->level = MAX(m->level, (uint8_t)LEVEL_AUDIT);
+	} else if (!name) {
+		m->admin.cert = 0;
+	}
+	return msg_body_bytes(m) <= WIRE_BODY_BYTES_MAX;
+}
+
 static void handle(struct conn *c, struct msg *m)
 {
 	struct net *n = c->net;
@@ -259,6 +278,8 @@ static void handle(struct conn *c, struct msg *m)
 		bad_frame(c, "its checksum leaves out the payload, which is allowed only with TLS");
 	} else if (m->type == MSG_TYPE_redial) {
 		keys_peer_changed(c);
+	} else if (m->type == MSG_TYPE_admin && !name_sender(c, m)) {
+		bad_frame(c, "its question is too long");
 	} else {
 		m->via = c->peer;
 		c->used = MAX(c->used, c->heard);

@@ -69,6 +69,7 @@
 #define LEVEL_WANTED 28         /* a read may ask for only some pages of its range */
 
 /* 0.5.0 */
+#define LEVEL_AUDIT 29          /* a relayed order names its sender */
 #define LEVEL_DATA_DIRECTORY 29 /* a core server keeps its data apart from its journal and index */
 #define LEVEL_DISK_CLASSES 29   /* disks and projects have classes, and placement prefers a project's */
 #define LEVEL_FAILED_DISK 29    /* a core server's last report has `failed_disk` */

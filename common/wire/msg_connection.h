@@ -20,6 +20,9 @@
 
 #define MSG_LEAVING_REPLY(X) X(u8, needed) X(u64, unwritten) /* bytes */
 
-#define MSG_ADMIN(X) X(span, verb) X(span, json) X(u16, project, 26) /* of the sender's certificate */
+#define MSG_ADMIN(X) \
+	X(span, verb) X(span, json) X(u16, project, 26) /* of the sender's certificate */ \
+	X(u32, cert, 29)    /* its id, or 0. The first receiver sets this and the next */ \
+	X(span, sender, 29) /* the certificate's machine, or else the address */
 #define MSG_ADMIN_REPLY(X) X(u16, status) X(span, json)
 #define MSG_REPORT(X) X(u8, what) X(span, bytes) /* what: enum report_what (common/stats/report.h) */

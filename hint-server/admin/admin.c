@@ -15,6 +15,8 @@ struct order {
 	char *text;                     /* ... and the answer's text */
 	unsigned entries;               /* changes that are not applied yet */
 	uint64_t round;                 /* order_await_round(); 0: none */
+	enum order_audit audit;
+	uint64_t number;                /* in the audit log; 0: it is not there */
 	enum status refused;            /* the status of one that was refused; else OK */
 	const char *(*explain)(enum status status); /* order_request() */
 };
@@ -84,6 +86,7 @@ static bool run_stepdown(struct admin_call *call, const struct no_fields *in UNU
 
 	if (!h->leader->elected)
 		return reject_not_leader(call);
+	order_set_audit(h, AUDIT_ACCEPTED);
 	voter_stepdown(h->voter);
 	return true;
 }
@@ -277,6 +280,12 @@ void order_request(struct hint *h, const struct msg *op, const char *(*explain)(
 	o->explain = explain;
 }
 
+void order_set_audit(struct hint *h, enum order_audit audit)
+{
+	if (h->leader->admin.current)
+		h->leader->admin.current->audit = audit;
+}
+
 void order_await_round(struct hint *h)
 {
 	struct order *o = h->leader->admin.current;
@@ -310,6 +319,10 @@ void order_applied(struct hint *h, struct order *o, enum status status)
 		o->refused = status;
 	if (--o->entries > 0)
 		return;
+	if (o->number && o->refused != STATUS_OK)
+		hint_audit(h, o->number, "refused: %s", explain_refusal(o));
+	else if (o->number)
+		hint_audit(h, o->number, "applied");
 	if (o->refused != STATUS_OK) {
 		free(o->text);
 		o->text = admin_refuse(o->refused, explain_refusal(o), &o->reply);
@@ -321,10 +334,24 @@ void order_applied(struct hint *h, struct order *o, enum status status)
 void orders_drop(struct hint *h, bool tell)
 {
 	while (h->leader->admin.orders) {
+		if (h->leader->admin.orders->number)
+			hint_audit(h, h->leader->admin.orders->number,
+			           "has an unknown outcome: this server no longer leads");
 		if (tell)
 			relay_refuse(h, &h->leader->admin.orders->from);
 		order_free(h, h->leader->admin.orders);
 	}
+}
+
+/* Its entries are only queued so far, so no voter has one before its line is logged (trap U4). */
+static void audit_if_changes(struct hint *h, struct order *o, const struct msg *m)
+{
+	if (o->audit == AUDIT_NEVER || (o->audit == AUDIT_IF_PROPOSED && o->entries == 0))
+		return;
+	o->number = hint_audit_number(h);
+	audit_order(h, o->number, admin_find(verbs, ARRAY_LEN(verbs), m->admin.verb)->verb, m);
+	if (o->entries == 0)
+		hint_audit(h, o->number, "accepted");
 }
 
 void admin_recv(struct hint *h, const struct msg *m)
@@ -336,6 +363,7 @@ void admin_recv(struct hint *h, const struct msg *m)
 	h->leader->admin.current = o;
 	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
 	h->leader->admin.current = NULL;
+	audit_if_changes(h, o, m);
 	if (o->entries == 0 && !o->round)
 		order_answer(h, o);
 }

@@ -51,6 +51,8 @@ static bool step_note(struct step *s)
 
 	if (!s->runs)
 		return admin_reject(s->call, STATUS_NOT_FOUND, "that drill is over");
+	if (!*in->why && !in->has.phase)
+		order_set_audit(s->call->ctx, AUDIT_NEVER);
 	if (in->renew)
 		running->until_ms = s->now_ms + DRILL_LEASE_MS;
 	for (size_t i = 0; i < in->ready.n; i++)

@@ -103,8 +103,10 @@ static bool take_step(struct admin_call *call, struct notify_record *state, cons
 		FIELD_SET(state, test_id, in->id);
 		FIELD_SET(state, test_ms, notify_now_ms(h));
 	}
-	if (in->step == NOTIFY_STEP_REPORT)
+	if (in->step == NOTIFY_STEP_REPORT) {
 		add_marks(h, call->arena, state, &in->told);
+		order_set_audit(h, AUDIT_NEVER);
+	}
 	update_voters(h, call->arena, state, in);
 	if (json_equal(state->decoded_from, arena_take_json(call->arena, TO_JSON(notify_record, state))))
 		return true;

@@ -21,6 +21,12 @@ void order_propose(struct hint *h, const struct msg *op);
 void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
 /* For a question: its answer is held until a majority has confirmed that this server still leads. */
 void order_await_round(struct hint *h);
+enum order_audit {
+	AUDIT_IF_PROPOSED, /* the default */
+	AUDIT_NEVER,       /* a timer's report (trap U5) */
+	AUDIT_ACCEPTED,    /* it takes effect later, without an entry that the answer waits for */
+};
+void order_set_audit(struct hint *h, enum order_audit audit);
 /* True if an administrator asks, or a member of the project that this server or command belongs to. */
 bool asker_owns(struct hint *h, project_t asker, server_id_t id);
 /* Finds the inode, or rejects the call. For a member, a path in another project does not exist. */
@@ -28,6 +34,9 @@ bool admin_lookup(struct admin_call *call, const char *path, struct catalog_inod
 /* The same for verbs that only the leader answers. `path` is NULL if the request has none. */
 bool admin_leader_lookup(struct admin_call *call, const char *path, struct catalog_inode *out);
 bool reject_not_leader(struct admin_call *call);
+
+/* --- audit.c --- */
+void audit_order(struct hint *h, uint64_t number, const struct admin_verb *verb, const struct msg *m);
 
 /* --- add_site.c, sites.c --- */
 site_add_handler sites_run_add;

@@ -148,6 +148,7 @@ enum vote_answer hint_vote(struct hint *h, const struct vote_wish *wish, unsigne
 	if (!leaves_majority(h, &next, why)) /* a new leader may not have heard everybody yet */
 		return hint_now(h) < h->leader->since + h->config.election_timeout ? VOTE_AGAIN : VOTE_REFUSED;
 	votes_order(h, &next);
+	order_set_audit(h, AUDIT_ACCEPTED);
 	return VOTE_AGAIN;
 }
 

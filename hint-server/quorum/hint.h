@@ -52,6 +52,7 @@ struct hint_config {
 	uint64_t log_bytes;            /* of the voter's log file at least; default 64 MiB */
 	uint8_t first_level;           /* for hint_format(); 0: the oldest, as on real servers (level.c) */
 	char snapshot_dir[256];        /* "" : snapshots in memory (simulator) */
+	void (*audit)(struct env *env, const char *line); /* writes to the audit log; may be NULL */
 };
 
 /* Formats the vote of a new cluster: every voter starts from the same first configuration. */

@@ -27,6 +27,7 @@ struct leader {
 	struct read_index reads;
 	struct proposals proposals;
 	uint8_t level_proposed;         /* it has proposed to raise the cluster's level to this one */
+	uint64_t orders_audited;
 
 	struct sessions_term sessions;
 	struct leases_term leases;

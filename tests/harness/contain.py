@@ -107,6 +107,7 @@ def main():
             print("this machine lacks " + "; and ".join(said.stdout.splitlines()))
             return SKIPPED
     measured = "TEST_COSTS" in os.environ
+    os.environ["DISTCLOUD_AUDIT_SOCKET"] = "/nonexistent/log"   # no test writes to the machine's audit log
     leftovers.adopt_orphans()
     began = time.monotonic()
     signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGCHLD, *ENDING))

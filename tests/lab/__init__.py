@@ -2,8 +2,10 @@
 
 The package builds on the modules that ship with the drills, such as cluster and workload. They can be imported after it."""
 
+import os
 import sys
 
 from lab import folders
 
 sys.path.insert(1, folders.SHIPPED)
+os.environ.setdefault("DISTCLOUD_AUDIT_SOCKET", "/nonexistent/log")    # as tests/harness/contain.py, for a run by hand

@@ -34,6 +34,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(REPLICA_BUG_SERVES_FENCED), BY_SCENARIO("a10-fenced-reads")},
         {"fenced-deposed", "H1: a leader that was replaced calls a live session lapsed",
          BUGS(HINT_BUG_FENCED_DEPOSED), BY_SCENARIO("h1")},
+        {"order-unlogged", "U4: an order is proposed without a line in the audit log",
+         BUGS(HINT_BUG_ORDER_UNLOGGED), BY_SCENARIO("trash")},
         {"gap-accepted", "P4: a write goes upon any older version",
          BUGS(REPLICA_BUG_GAP_ACCEPTED), BY_SCENARIO("p4-prefix")},
         {"stat-fences", "A9: a stat recovers the file of an absent writer",

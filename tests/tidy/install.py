@@ -168,7 +168,7 @@ def check(prefix):
     code, said = run(os.path.join(sbin, "distcloud"), "drill", "lsit")
     if not code or "'lsit' is no command" not in said:
         yield f"distcloud drill lsit: {code}, {said}"
-    code, said = run(os.path.join(sbin, "distcloud"), "drill", "list", env={"PATH": sbin})
+    code, said = run(os.path.join(sbin, "distcloud"), "drill", "list", env={"PATH": sbin, "DISTCLOUD_AUDIT_SOCKET": "/nonexistent/log"})
     if code != 2 or "apt install python3" not in said:
         yield f"distcloud drill list without Python: {code}, {said}"
     if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/reference/release-notes.md")):

@@ -37,6 +37,8 @@ static void propose(struct hint *h, enum rebuild_word what, server_id_t server, 
 {
 	const struct msg op = entry(what, server, value);
 
+	if (what == REBUILD_BEGIN)
+		hint_audit(h, hint_audit_number(h), "from leader: rebuild {\"server\":%" PRIu32 "}", server);
 	propose_own(h, &op);
 }
 

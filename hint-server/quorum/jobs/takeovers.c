@@ -239,7 +239,10 @@ void takeovers_asked(struct hint *h, const struct msg_q_durability *q)
 	if (!catalog_group(h->catalog, log.group, &g) || !g.takeover_s)
 		return;
 	takeovers_tick(h, hint_now(h));
-	if (takeovers_prepare(h, g.ino, g.takeover_s * NSEC_SEC, &op) > 0)
+	if (takeovers_prepare(h, g.ino, g.takeover_s * NSEC_SEC, &op) > 0) {
+		hint_audit(h, hint_audit_number(h), "from leader: durability-takeover {\"group\":%" PRIu64 "}",
+		           g.ino);
 		propose_own(h, &op);
+	}
 	mem_free((void *)(uintptr_t)op.op_takeover.files.p);
 }

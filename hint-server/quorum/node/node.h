@@ -200,6 +200,9 @@ void leader_follow_members(struct hint *h);
 void leader_announce_drained(struct hint *h); /* tells all voters that this term's shared leases are over */
 
 /* --- propose.c: on the leader --- */
+/* A line of the audit log about an order. The term and its number name the order in the whole cluster. */
+PRINTF(3, 4) void hint_audit(const struct hint *h, uint64_t number, const char *fmt, ...);
+uint64_t hint_audit_number(struct hint *h); /* for a new order */
 void propose_own(struct hint *h, const struct msg *op); /* a change by the leader itself */
 void propose_order(struct hint *h, const struct msg *op, struct order *o); /* ... for which `o` waits */
 /* A request's change. `command` is `op` encoded, and has to last until it is applied or the term ends. */

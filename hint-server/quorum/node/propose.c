@@ -4,7 +4,11 @@
 #include "common/base/mem.h"
 #include "hint-server/quorum/state.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
 #define SUBMIT_MAX 256
+#define AUDIT_LINE_BYTES 1024
 
 struct proposal {
 	struct proposal *next, *prev;   /* while it is queued */
@@ -115,4 +119,24 @@ void proposals_drop(struct hint *h)
 		proposal_free(h, h->leader->proposals.queued);
 	while (h->leader->proposals.in_log)
 		proposal_free(h, h->leader->proposals.in_log);
+}
+
+/* --- the audit log --- */
+
+uint64_t hint_audit_number(struct hint *h)
+{
+	return ++h->leader->orders_audited;
+}
+
+void hint_audit(const struct hint *h, uint64_t number, const char *fmt, ...)
+{
+	char line[AUDIT_LINE_BYTES];
+	const int len = snprintf(line, sizeof(line), "order %" PRIu64 ".%" PRIu64 " ", h->leader->term, number);
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line + len, sizeof(line) - (size_t)len, fmt, ap);
+	va_end(ap);
+	if (h->config.audit)
+		h->config.audit(h->env, line);
 }

@@ -65,7 +65,8 @@ class Rescue:
         self.files, self.lost = f"{self.to}/files", f"{self.to}/lost+found"
         before = state_of(directories)
         done = subprocess.run(rescue_argv(cluster, *directories, "--to", self.to, *words), text=True, errors="replace",
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={"DISTCLOUD_CONFIG": "/nowhere"})
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              env={"DISTCLOUD_CONFIG": "/nowhere", "DISTCLOUD_AUDIT_SOCKET": "/nonexistent/log"})
         self.code, self.said, self.progress = done.returncode, done.stdout, done.stderr
         if self.code not in well:
             raise Failure(f"rescue ended with {self.code}:\n{done.stdout}{done.stderr}{self.doubts()}")

@@ -102,7 +102,7 @@ class Node:
             preexec_fn=die_with_parent,
             env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "NAME": name, "MOUNT": self.mount, "DATASTORE": self.datastore,
                  "OTHERS": " ".join(place for place, _ in mounts() if place != self.mount), "TREE": self.tree,
-                 "SECOND": second.mount if second else "",
+                 "SECOND": second.mount if second else "", "DISTCLOUD_AUDIT_SOCKET": "/nonexistent/log",
                  "PVE": self.etc, "CONFIG": f"{cluster.root}/etc-{name}", "DAEMON": f"{HERE}/daemon.pl"})
         self.within = ["nsenter", "--target", str(self.process.pid), "--mount", "--uts", "--net"]
         self.ask("volume_has_feature", "copy", "/")     # it has started

@@ -555,7 +555,7 @@ def timer(cluster, vm, *words, **kw):
     with open(f"{cluster.root}/systemctl", "w") as f:
         f.write(f'#!/bin/sh\nprintf "%s\\n" "$*" >{shlex.quote(log)}\n')
     os.chmod(f.name, 0o755)
-    command(cluster, "snapshot", *words, vm, env={"PATH": cluster.root}, **kw)
+    command(cluster, "snapshot", *words, vm, env={**os.environ, "PATH": cluster.root}, **kw)
     return read(log).decode().split()
 
 

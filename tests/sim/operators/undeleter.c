@@ -38,8 +38,12 @@ void undeleter_order(struct cluster *c, project_t member_of, const char *verb, j
 	m.admin = (struct msg_admin){.verb = span_of(verb), .json = span_of(text), .project = member_of};
 	m.src = m.via = cluster_access_id(leader ? leader->site : 1);
 	if (leader) {
+		const unsigned before = leader->orders_logged + leader->orders_answered;
+
 		world_trace(&c->w, "the operator orders %s %s", verb, text);
 		node_recv(leader, &m);
+		if (leader->orders_logged + leader->orders_answered == before && !hint_disk_failed(leader))
+			world_fail(&c->w, "U4: %s is under way without a line in the audit log", verb);
 		node_after(leader);
 	}
 	free(text);

@@ -57,6 +57,7 @@ static int env_send(struct env *env, const struct msg *m)
 		fence_agent_recv(n, m);
 		return 0;
 	}
+	n->orders_answered += m->type == MSG_TYPE_admin_reply;
 	return n->keeper.left ? 0 : simnet_send(&n->c->net, n, m);
 }
 

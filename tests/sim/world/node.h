@@ -73,6 +73,8 @@ struct node {
 	struct nfs *nfs;           /* NULL: it serves none */
 	struct machine *machine;   /* NULL: it serves no NBD */
 	struct hint *hint;
+	unsigned orders_logged;    /* hint: operators' orders in its audit log */
+	unsigned orders_answered;
 	struct reporter reporter;  /* these three: only with shape.reports */
 	struct monitor *monitor;
 	struct journal *journal;

@@ -3,6 +3,14 @@
 
 #include <stdio.h>
 
+static void audit(struct env *env, const char *line)
+{
+	struct node *n = container_of(env, struct node, env);
+
+	world_trace(&n->c->w, "%u logs %s", n->id, line);
+	n->orders_logged += strstr(line, " from ") && !strstr(line, " from leader:");
+}
+
 void hint_configure(struct node *n, struct hint_config *out)
 {
 	struct cluster *c = n->c;
@@ -10,6 +18,7 @@ void hint_configure(struct node *n, struct hint_config *out)
 	memset(out, 0, sizeof(*out));
 	out->server = n->id;
 	out->cluster = CLUSTER_ID;
+	out->audit = audit;
 	for (unsigned i = 0; i < c->nodes; i++) {
 		if (c->node[i].kind != SERVER_HINT || (c->node[i].spare && !n->knows_all && i != n->index))
 			continue;

@@ -474,3 +474,33 @@ Test(net, bad_addresses_are_errors)
 	cr_assert_eq(net_new(&b.net, &loop, &config, &node_ops, &b), -EINVAL);
 	b.net = NULL;
 }
+
+static void check_unverified(void *ctx, const struct msg *m)
+{
+	cr_assert_geq(m->level, LEVEL_AUDIT);
+	cr_assert_eq(m->admin.cert, 0);
+	if (m->src == m->via)
+		cr_assert(m->admin.sender.len > 4 && memcmp(m->admin.sender.p, "127.", 4) == 0);
+	node_ops.recv(ctx, m);
+}
+
+/* Trap U6, for a sender and for a relay. */
+Test(net, believes_no_certificate_that_an_order_only_claims)
+{
+	static struct levels levels = {.known = WIRE_LEVEL, .cluster = WIRE_LEVEL};
+	struct net_config sender = config_of(11), receiver = config_of(21);
+	struct msg m = {.type = MSG_TYPE_admin, .dst = 21};
+	static struct net_ops ops;
+
+	ops = node_ops;
+	ops.recv = check_unverified;
+	m.admin = (struct msg_admin){.cert = 7, .sender = {(const uint8_t *)"another", 7}};
+	sender.levels = receiver.levels = &levels;
+	start_with(&a, &sender);
+	start_as(&b, &receiver, &ops);
+	join(&a, &b);
+	cr_assert_eq(net_send(a.net, &m), 0);
+	m.src = 99;
+	cr_assert_eq(net_send(a.net, &m), 0);
+	RUN_UNTIL(b.received == 2);
+}

@@ -26,6 +26,7 @@ static const char no_file[] =
 	" at limit mend pins retained since stamps" /* epochs, sizes and counts of snapshots */
 	" path" /* below a directory, and without ".." */
 	" seen" /* an entry of the log */
+	" sender" /* a machine, which the first receiver names */
 	" wanted" /* bits of pages */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */

@@ -56,6 +56,18 @@ Test(commands, each_is_found_by_its_words_and_has_its_own_help)
 	}
 }
 
+/* Traps U7 and U2. */
+Test(commands, each_says_what_the_audit_log_gets)
+{
+	FOR_EACH_ROW(row) {
+		const struct command *command = row->command;
+
+		cr_expect(command->effect, "%s: set .effect", command->words);
+		if (command->operands && strstr(command->operands, "TOKEN"))
+			cr_expect(command->secret_arguments && !command->takes_list, "%s", command->words);
+	}
+}
+
 /* The shell's completion finds the values of options there. */
 Test(commands, help_names_every_option)
 {
