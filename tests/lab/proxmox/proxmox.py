@@ -12,8 +12,8 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab import registry
 from lab.monitoring.watching import expect
 from lab.nbd import nbd_lab
-from lab.proxmox import (pve_disks, pve_guests, pve_large_hosts, pve_listings, pve_moves, pve_restore, pve_sites, pve_starts,
-                         pve_storages, pve_tasks)
+from lab.proxmox import (pve_disks, pve_guests, pve_large_hosts, pve_listings, pve_moves, pve_projects, pve_restore, pve_sites,
+                         pve_starts, pve_storages, pve_tasks)
 from lab.proxmox.pve_nodes import Node
 from lab.vm.writing_guest import kernel
 from cluster import Cluster, main_guard
@@ -30,6 +30,7 @@ PARTS = {part.__name__: part for part in (
     pve_sites.all_guests, pve_sites.foreseen, pve_sites.schedules_follow, pve_sites.schedules_fire,
     pve_starts.under_ha, pve_starts.unfit_node, pve_starts.firewall, pve_restore.restored,
     pve_large_hosts.second_mount, pve_large_hosts.by_second_server,
+    pve_projects.split_failover, pve_projects.split_interrupted, pve_projects.split_named, pve_projects.by_mirror,
     pve_storages.hung, pve_storages.unmounted)}
 NAMES = sys.argv[3:] or list(PARTS)
 
