@@ -95,6 +95,7 @@
 	ROW(leave, TASK_MACHINES) \
 	ROW(disk_list, TASK_MACHINES) \
 	ROW(disk_add, TASK_MACHINES) \
+	ROW(disk_set, TASK_MACHINES) \
 	ROW(disk_grow, TASK_MACHINES) \
 	ROW(disk_replace, TASK_MACHINES) \
 	ROW(disk_remove, TASK_MACHINES) \

@@ -7,7 +7,7 @@ dc_library(dc_ledger ledger/entry_row.c ledger/ledger.c ledger/write_sum.c LIBS 
 dc_library(dc_schedule schedule/fair.c schedule/window.c schedule/backlog.c schedule/pace.c LIBS dc_base)
 dc_library(dc_stats stats/coder.c stats/histogram.c stats/report.c stats/reporter.c stats/saturation.c LIBS dc_wire dc_base)
 dc_library(dc_topology topology/hint_list.c topology/map.c topology/map_wire.c topology/placement.c topology/prefix.c
-	topology/quorums.c topology/shape.c topology/usable.c
+	topology/classes.c topology/quorums.c topology/shape.c topology/usable.c
 	LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_fetch.c kv/kv_mem.c LIBS dc_base)
 dc_library(dc_kv_lmdb kv/kv_lmdb_sys.c LIBS dc_kv_mem dc_file_system PkgConfig::LMDB)

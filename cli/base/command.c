@@ -6,6 +6,8 @@
 
 const struct command_option option_yes = {.name = "yes"};
 const struct command_option option_accept_loss = {.name = "accept-loss"};
+const struct command_option option_class = {.name = "class", .has_value = true};
+const struct command_option option_cross_classes = {.name = "cross-classes"};
 const struct command_option option_less_safety = {.name = "accept-less-safety"};
 
 /* A script's standard input may be the script itself, so only a terminal is read. */

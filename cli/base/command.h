@@ -70,6 +70,8 @@ const char *command_word_after(const struct command *command, const char *word);
 
 /* Consent, which is asked for in the same words by all commands. */
 extern const struct command_option option_yes, option_accept_loss, option_less_safety;
+extern const struct command_option option_class, option_cross_classes;
+#define CROSS_CLASSES_HELP "If data would move to disks of another class, the command needs --cross-classes.\n"
 bool ctl_confirm(const struct ctl *c); /* asks at the terminal, unless --yes is given; says why not */
 
 bool ctl_has(const struct ctl *c, const struct command_option *option);

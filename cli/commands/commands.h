@@ -64,3 +64,8 @@ bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms);
 /* --- check.c --- */
 /* Prints what the configuration in `path` says; CTL_DEGRADED if something in it is probably a mistake. */
 enum ctl_exit ctl_check(const char *path, bool json);
+
+/* disk_grow.c: by its id, or by its name on this machine. NULL, with a message, if there is none. */
+const struct status_server *ctl_find_core(const struct ctl *c, const struct cluster_status *status,
+                                          const char *which);
+bool ctl_class_is_valid(const struct ctl *c); /* disk_set.c: that of --class, if any; else it says why */

@@ -33,9 +33,8 @@ struct plan {
 	bool flash; /* its index is known to be on flash */
 };
 
-/* By its id, or by its name on this machine. NULL, with a message, if there is none. */
-static const struct status_server *find_core(const struct ctl *c, const struct cluster_status *status,
-                                             const char *which)
+const struct status_server *ctl_find_core(const struct ctl *c, const struct cluster_status *status,
+                                          const char *which)
 {
 	const struct status_server *server = NULL;
 	char *end;
@@ -229,7 +228,7 @@ static enum ctl_exit grow_core(struct ctl *c, const struct cluster_status *statu
 static enum ctl_exit run(struct ctl *c, const char *which)
 {
 	struct cluster_status *status = ctl_get_status(c);
-	const struct status_server *server = status ? find_core(c, status, which) : NULL;
+	const struct status_server *server = status ? ctl_find_core(c, status, which) : NULL;
 	enum ctl_exit code = CTL_FAILED;
 
 	if (server && status->level < LEVEL_LARGE_STORES)

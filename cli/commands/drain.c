@@ -25,6 +25,7 @@ static enum ctl_exit drain(struct ctl *c, const char *what, struct drain_request
 	int rc;
 
 	in.confirm = ctl_has(c, &option_less_safety);
+	in.cross_classes = ctl_has(c, &option_cross_classes);
 	rc = TRY_LEADER(c, drain, &in, &reply, &refusal);
 	if (rc == -EREMOTEIO && refusal.unconfirmed) {
 		ctl_warn("%s: %s", what, THIRD_SITE_EFFECT);
@@ -125,10 +126,11 @@ static enum ctl_exit ctl_site_restore(struct ctl *c, const char *name)
 }
 
 static const char site_remove_help[] =
-	"usage: distcloud site remove [--accept-less-safety] NAME\n\n"
+	"usage: distcloud site remove [--accept-less-safety] [--cross-classes] NAME\n\n"
 	"Drains all core servers of a site, as server drain does with one. Its access servers go on working,\n"
 	"with data from other sites, and its hint servers keep their votes. Once server list calls all its\n"
-	"core servers drained, the site can be switched off, if the votes elsewhere are a majority.\n";
+	"core servers drained, the site can be switched off, if the votes elsewhere are a majority.\n"
+	CROSS_CLASSES_HELP;
 
 const struct command command_site_remove = {
 	.words = "site remove",
@@ -138,7 +140,7 @@ const struct command command_site_remove = {
 	.help = site_remove_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_less_safety),
+	.options = OPTIONS(&option_less_safety, &option_cross_classes),
 	.results = RESULT(drain_reply),
 	.run = ctl_site_remove,
 };
@@ -162,13 +164,14 @@ const struct command command_site_restore = {
 };
 
 static const char server_drain_help[] =
-	"usage: distcloud server drain [--accept-less-safety] ID\n\n"
+	"usage: distcloud server drain [--accept-less-safety] [--cross-classes] ID\n\n"
 	"Takes a core server out of use while clients go on. New files are placed elsewhere. Its replicas\n"
 	"move in the background, to other core servers of its site or, if there are none, to other sites.\n"
 	"Once server list calls it drained it can be stopped and taken away. It may be dead already: its\n"
 	"replicas are then made from the others. Refused if it runs and its replicas cannot fit on the\n"
 	"others. If files would lie on fewer sites, machines or disks, it says what that costs, and needs\n"
-	"--accept-less-safety.\n";
+	"--accept-less-safety.\n"
+	CROSS_CLASSES_HELP;
 
 const struct command command_server_drain = {
 	.words = "server drain",
@@ -178,7 +181,7 @@ const struct command command_server_drain = {
 	.help = server_drain_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_less_safety),
+	.options = OPTIONS(&option_less_safety, &option_cross_classes),
 	.results = RESULT(drain_reply),
 	.run = ctl_server_drain,
 };

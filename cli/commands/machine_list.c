@@ -26,6 +26,7 @@ SCHEMA(machine_rows, MACHINE_ROWS_FIELDS);
 #define DISK_ROW_FIELDS(X) \
 	X(ID, id) X(TEXT, machine) X(TEXT, site) X(TEXT, name) X(PATH, directory) X(TEXT, state) \
 	X(NUMBER, total) X(NUMBER, free) X(PATH, data_directory, OPTIONAL, DOC("behind an SSD")) \
+	X(TEXT, class, OPTIONAL, DOC("if the cluster has disk classes")) \
 	X(TEXT, total_text, INTERNAL) X(TEXT, free_text, INTERNAL)
 SCHEMA(disk_row, DISK_ROW_FIELDS);
 #define DISK_ROWS_FIELDS(X) X(LIST(disk_row), disks, BARE, DOC("what is not known is empty, or 0"))
@@ -119,7 +120,9 @@ static const char *cell_directories(const void *row)
 	return arena_printf(ctl_arena(), "%s, data on %s", disk->directory, disk->data_directory);
 }
 
+/* The first is left out in a cluster without classes. */
 static const struct table_column disk_columns[] = {
+	{"CLASS", -5, 2, CELL(disk_row, class), .grows = true},
 	{"MACHINE", -7, 2, CELL(disk_row, machine), .grows = true},
 	{"DISK", -5, 1, CELL_BY(cell_known, disk_row, name), .grows = true},
 	{"ID", 5, 2, CELL(disk_row, id)},
@@ -180,7 +183,7 @@ static void add_disks(struct ctl *c, struct disk_row_list *rows, const struct ma
 				continue;
 			row = LIST_NEW(ctl_arena(), rows, .id = s->id, .site = s->site, .name = "",
 			               .directory = "", .data_directory = "", .state = server_state_text(s),
-			               .total = s->total, .free = s->free);
+			               .total = s->total, .free = s->free, .class = s->class);
 			row->machine = arena_text(ctl_arena(), machine_label(machine));
 			row->total_text = space_text(s->total, s->total);
 			row->free_text = space_text(s->free, s->total);
@@ -223,13 +226,19 @@ static enum ctl_exit run_disks(struct ctl *c, const char *argument UNUSED)
 {
 	struct machine_list machines;
 	struct disk_rows result = {0};
+	bool classes = false;
 
 	if (!get_machines(c, &machines))
 		return CTL_FAILED;
 	add_disks(c, &result.disks, &machines);
+	FOR_EACH_IN(row, &result.disks)
+		classes |= *row->class != '\0';
+	FOR_EACH_IN(row, &result.disks)
+		if (classes && !*row->class)
+			row->class = "default";
 	if (c->json)
 		return PRINT_JSON(disk_rows, &result);
-	table_print_list(disk_columns, &result.disks);
+	table_print_list(disk_columns + !classes, &result.disks);
 	return CTL_OK;
 }
 
@@ -252,7 +261,7 @@ const struct command command_disk_list = {
 	.help = "usage: distcloud disk list\n\n"
 		"Lists the disks: machine, name, the id and state of the core server, space and directory.\n"
 		"The service of the disk core2 is distcloud@core2. If a server does not run, only its own\n"
-		"machine shows its name and directory.\n",
+		"machine shows its name and directory. If disks have classes, these are shown too.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.results = RESULT(disk_rows),
 	.run = run_disks,

@@ -107,6 +107,7 @@ static bool is_out_of_service(const struct cluster_status *status, const struct 
 	       has_problem(status, server, PROBLEM_DISK_BLANK) ||
 	       (has_problem(status, server, PROBLEM_DISK_HANGS) &&
 	        !has_problem(status, server, PROBLEM_CORE_FULL) &&
+	        !has_problem(status, server, PROBLEM_CLASS_FULL) &&
 	        !has_problem(status, server, PROBLEM_DISK_STARVED));
 }
 

@@ -2,7 +2,9 @@
 #include "cli/commands/project.h"
 
 #include "cli/base/values.h"
+#include "cli/commands/commands.h"
 #include "cli/rpc/call.h"
+#include "common/admin/verbs/classes.h"
 #include "common/base/clock.h"
 #include "common/base/text.h"
 
@@ -71,13 +73,28 @@ static bool add_settings(const struct ctl *c, struct project_order *o)
 
 /* --- asking --- */
 
+static enum ctl_exit order_with_class(struct ctl *c, const char *about, struct project_order *request)
+{
+	struct class_estimate estimate;
+
+	FIELD_SET(request, class, ctl_value(c, &option_class));
+	if (!CALL_LEADER_ABOUT(c, about, project_class, request, &estimate))
+		return CTL_FAILED;
+	if (estimate.changed && !c->json)
+		printf("estimate: about %s of replicas move to class %s, and they fit\n",
+		       ctl_size_text(estimate.bytes), request->class);
+	return CTL_OK;
+}
+
 static enum ctl_exit order(struct ctl *c, enum project_word what, const char *name)
 {
 	struct project_order request = {.what = what, .nonce = clock_wall() >> 1, .name = name};
 	const char *about = arena_printf(ctl_arena(), "project %s", ctl_shown(name));
 
-	if (!add_settings(c, &request))
+	if (!add_settings(c, &request) || !ctl_class_is_valid(c))
 		return CTL_USAGE;
+	if (ctl_has(c, &option_class))
+		return order_with_class(c, about, &request);
 	return CALL_LEADER_ABOUT(c, about, project_change, &request, &(struct no_fields){0}) ? CTL_OK
 	                                                                                     : CTL_FAILED;
 }
@@ -181,12 +198,14 @@ static enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
 	return code;
 }
 
-#define SETTINGS &option_quota, &option_files, &option_sites, &option_iops, &option_rate, &option_nfs
+#define SETTINGS \
+	&option_quota, &option_files, &option_sites, &option_class, &option_iops, &option_rate, &option_nfs
 
 #define PROJECT_HELP \
 	"  --quota SIZE    bytes that it may store, counted once, such as 2T; or none\n" \
 	"  --files NUMBER  files, directories and links, such as 1M; or none\n" \
 	"  --sites A,B,C   the only sites that store its data; or all\n" \
+	"  --class NAME    the class of disks that stores its data, such as nvme; or default\n" \
 	"  --iops NUMBER   reads and writes a second, on all its hypervisors together; or none\n" \
 	"  --rate SIZE     bytes a second, such as 500M; or none\n" \
 	"  --nfs NET,NET   networks whose NFS clients get this project as /; or none\n"
@@ -212,14 +231,15 @@ const struct command command_project_create = {
 
 static const char project_set_help[] =
 	"usage: distcloud project set NAME OPTION...\n\n"
-	"Changes a project while it is used. Replicas in a site that is no longer allowed are moved.\n\n"
+	"Changes a project while it is used. Replicas in a site that is no longer allowed are moved. So are\n"
+	"all replicas for another class, unless they cannot fit there or an earlier change has not ended.\n\n"
 	PROJECT_HELP;
 
 const struct command command_project_set = {
 	.words = "project set",
 	.effect = COMMAND_CHANGES,
 	.operands = "NAME",
-	.summary = "change its quotas, sites, limits or NFS networks",
+	.summary = "change its quotas, sites, class, limits or NFS networks",
 	.help = project_set_help,
 	.arguments_min = 1,
 	.arguments_max = 1,

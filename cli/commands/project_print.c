@@ -50,6 +50,12 @@ static void print_notices(const struct project_details *p)
 		printf("notice:   replicas outside its sites: %" PRIu64 "; they are being moved\n", p->outside);
 	else if (p->old_sites_in_use)
 		puts("notice:   a hypervisor has not confirmed the new sites, and may have files outside");
+	if (p->summary.has.former_class)
+		printf("notice:   its files are moving from class %s; see distcloud rebalance status\n",
+		       p->summary.former_class);
+	FOR_EACH_IN(site, &p->sites_outside_class)
+		printf("notice:   %s has too few disks or machines of its class, so other disks serve there\n",
+		       site);
 	if (!p->isolated)
 		puts("notice:   TLS is not demanded, so the project only prevents mistakes: whoever reaches "
 		     "the cluster can read it. See distcloud cert offer");
@@ -68,6 +74,8 @@ void project_print(const struct project_details *project)
 		printf("throttled: %.0f %% of the time now, %.1f s under this leader\n",
 		       (double)p->throttled_permille / 10, (double)p->throttled_ms / 1000);
 	printf("sites:    %s\n", words(&p->sites, "all"));
+	if (p->has.class)
+		printf("class:    %s\n", p->class);
 	printf("safety:   %s\n", project->safety);
 	if (project->nfs.n > 0)
 		printf("NFS:      %s\n", words(&project->nfs, ""));
@@ -96,7 +104,10 @@ static const char *cell_throttled(const void *row)
 
 static const char *cell_sites(const void *row)
 {
-	return words(&((const struct project_summary *)row)->sites, "all");
+	const struct project_summary *p = row;
+	const char *sites = words(&p->sites, "all");
+
+	return p->has.class ? cell_printf("%s (class %s)", sites, p->class) : sites;
 }
 
 static const struct table_column columns[] = {

@@ -249,6 +249,9 @@ static void print_status(const struct cluster_status *status)
 	       " with stale replicas, %" PRIu64 " to recover, %" PRIu64 " deleted but open\n",
 	       status->files, status->files_leased, status->files_stale, status->files_unclean,
 	       status->files_orphaned);
+	FOR_EACH_IN(k, &status->classes)
+		printf("class:    %s has %s free of %s for files, on %" PRIu64 " disk%s\n", k->name,
+		       ctl_size_text(k->free), ctl_size_text(k->total), k->disks, k->disks == 1 ? "" : "s");
 	if (status->has.catalog_bytes)
 		printf("catalog:  %s of %s\n", ctl_size_text(status->catalog_used),
 		       ctl_size_text(status->catalog_bytes));

@@ -15,17 +15,12 @@ int watch_delay_minutes(const struct tracked_problem *problem)
 		const char *code;
 		int minutes;
 	} own[] = {
-		{"project-full", 1},
-		{"alone", 1},
-		{"alone-other-down", 1},
-		{"votes-no-spare", 5},
-		{"link-slow", 5},
-		{"disk-slow", 5},
-		{"clock-skew", 5},
-		{"votes-even", NEVER},
-		{"votes-in-one-site", NEVER},
-		{"sites-empty", NEVER},
-		{"sites-empty-old", NEVER},
+		{"project-full", 1},    {"class-full", 1},
+		{"alone", 1},           {"alone-other-down", 1},
+		{"votes-no-spare", 5},  {"link-slow", 5},
+		{"disk-slow", 5},       {"clock-skew", 5},
+		{"votes-even", NEVER},  {"votes-in-one-site", NEVER},
+		{"sites-empty", NEVER}, {"sites-empty-old", NEVER},
 	};
 
 	for (unsigned i = 0; i < ARRAY_LEN(own); i++)

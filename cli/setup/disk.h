@@ -22,6 +22,8 @@ struct disk_work {
 	const struct certs_reply *certs;          /* likewise */
 	struct disk disk;       /* the one that comes */
 	struct disk old;        /* the one that goes */
+	const char *class;      /* that `disk` is to get; NULL: the cluster need not be told */
+	uint64_t attracts;      /* bytes of that class which its site keeps on other disks */
 };
 
 /* --- disk.c --- */

@@ -1,10 +1,13 @@
 /* distcloud disk add: a further core server on this machine. */
 #include "cli/setup/disk.h"
 
+#include "cli/commands/commands.h"
+#include "cli/host/hardware.h"
 #include "cli/network/network.h"
 #include "cli/rpc/machines.h"
 #include "cli/setup/edit.h"
 #include "common/admin/limits.h"
+#include "common/admin/verbs/classes.h"
 #include "common/base/mem.h"
 
 #include <stdio.h>
@@ -120,7 +123,7 @@ static bool choose_new(struct disk_work *w, const char *dir, const char *data)
 	return text != NULL;
 }
 
-bool disk_choose(struct disk_work *w, const char *dir)
+static bool choose_place(struct disk_work *w, const char *dir)
 {
 	const char *data = ctl_value(&w->s->ctl, &setup_data_on);
 	const struct disk *d = &w->disk;
@@ -146,6 +149,70 @@ bool disk_choose(struct disk_work *w, const char *dir)
 	       (!d->is_new || slow_disk_judge_ssd(w->s, w->status, &d->server, w->old.server.id));
 }
 
+/* --- its class --- */
+
+static const char *class_of(const struct status_server *server)
+{
+	return server && server->has.class ? server->class : "default";
+}
+
+/* The name by which the map knows this machine's other disks. "" stands for a machine of its own. */
+static const char *machine_name(const struct disk_work *w)
+{
+	for (unsigned i = 0; i < w->s->config.servers; i++) {
+		const struct status_server *other = status_lookup(w->status, w->s->config.here[i].id);
+
+		if (other->kind == SERVER_CORE)
+			return other->machine;
+	}
+	return "";
+}
+
+/* The cluster learns the class before the server registers, so that no other data is placed on it. */
+static bool tell_class(struct disk_work *w, bool dry_run)
+{
+	const struct config *server = &w->disk.server;
+	struct disk_class_order order = {.class = w->class, .dry_run = dry_run, .machine = machine_name(w),
+	                                 .total = server->capacity};
+	struct class_estimate estimate;
+	struct hardware_disk disk;
+
+	if (!w->class)
+		return true;
+	if (!order.total && hardware_measure(server, true, &disk))
+		order.total = disk.data.bytes;
+	FIELD_SET(&order, site, config_site_name(server, server->own_site));
+	numbers_append(ctl_arena(), &order.servers, server->id);
+	if (!CALL_LEADER(&w->s->ctl, disk_set_class, &order, &estimate))
+		return false;
+	w->attracts = estimate.bytes;
+	if (dry_run && *estimate.crossing)
+		setup_say(w->s, "warning: %s", estimate.crossing);
+	return true;
+}
+
+/* A replacement gets the class of the old disk (trap C9). A new disk may have the id of a forgotten one, so it
+ * is given the default class too. */
+static bool choose_class(struct disk_work *w)
+{
+	const struct status_server *entry = disk_entry(w->status, &w->disk);
+	const char *named = ctl_value(&w->s->ctl, &option_class);
+
+	if (entry)
+		return !named || strcmp(named, class_of(entry)) == 0 ||
+		       fail("core server %" PRIu32 " has the class %s: change that with distcloud disk set "
+		            "--class %s %" PRIu32, entry->id, class_of(entry), named, entry->id);
+	w->class = named;
+	if (!named && w->disk.is_new && w->status->level >= LEVEL_DISK_CLASSES)
+		w->class = class_of(disk_entry(w->status, &w->old));
+	return tell_class(w, true);
+}
+
+bool disk_choose(struct disk_work *w, const char *dir)
+{
+	return choose_place(w, dir) && choose_class(w);
+}
+
 bool disk_is_in_use(const struct disk_work *w)
 {
 	return state_is_in_service(status_lookup(w->status, w->disk.server.id)->state) &&
@@ -166,6 +233,10 @@ void disk_say_plan(const struct disk_work *w)
 	if (server->data_directory[0])
 		setup_say(s, "  it keeps its journal and index there, and its data in %s",
 		          server->data_directory);
+	if (w->class && (w->status->classes.n > 0 || strcmp(w->class, "default") != 0))
+		setup_say(s, "  it has the class %s", w->class);
+	if (w->attracts)
+		setup_say(s, "  about %s move to it from disks of other classes", ctl_size_text(w->attracts));
 	if (d->is_new)
 		setup_say(s, "  %s gets a line for it", s->path);
 	if (!disk_is_formatted(d))
@@ -242,7 +313,7 @@ bool disk_add(struct disk_work *w, bool rebuilds)
 {
 	const bool is_new = w->disk.is_new;
 
-	if (is_new && (!others_reach_it(w) || !add_line(w)))
+	if ((is_new && !others_reach_it(w)) || !tell_class(w, false) || (is_new && !add_line(w)))
 		return false;
 	if (disk_format(w, rebuilds))
 		return (disk_start(w) && take_into_use(w)) ||
@@ -296,14 +367,15 @@ static enum ctl_exit add(struct disk_work *w)
 
 static enum ctl_exit ctl_disk_add(struct ctl *c, const char *dir UNUSED)
 {
-	return disk_command(c, add);
+	return ctl_class_is_valid(c) ? disk_command(c, add) : CTL_USAGE;
 }
 
 static const char disk_add_help[] =
-	"usage: distcloud disk add [--yes] [--data-on DIR] [--accept-less-safety] DIRECTORY\n\n"
+	"usage: distcloud disk add [--yes] [--class NAME] [--data-on DIR] [--accept-less-safety] DIRECTORY\n\n"
 	"Makes a core server for the empty disk that is mounted on DIRECTORY: checks its port, adds it to\n"
 	"the configuration, formats it, issues its certificate and starts it. A directory that has data\n"
-	"is refused.\n\n"
+	"is refused. With --class it stores the projects of that class, and otherwise those of the class\n"
+	"default. A site's first disk of a class is refused if the data of that class cannot fit on it.\n\n"
 	"With --data-on, DIRECTORY is on an SSD and keeps the journal and index, and only the data lies on\n"
 	"the slow disk that is mounted on DIR. Plan 2 % of that on the SSD. If two replicas of a block could\n"
 	"share the SSD, the command needs --accept-less-safety.\n\n"
@@ -317,7 +389,7 @@ const struct command command_disk_add = {
 	.help = disk_add_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_yes, &setup_data_on, &option_less_safety),
+	.options = OPTIONS(&option_yes, &option_class, &setup_data_on, &option_less_safety),
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(setup_result),
 	.run = ctl_disk_add,

@@ -31,11 +31,11 @@ static enum ctl_exit run(struct ctl *c, const char *which UNUSED)
 }
 
 static const char help[] =
-	"usage: distcloud disk remove [--yes] [--accept-less-safety] DISK\n\n"
+	"usage: distcloud disk remove [--yes] [--accept-less-safety] [--cross-classes] DISK\n\n"
 	"DISK is a core server of this machine: its name, such as core2, its id or its directory. It may be\n"
 	"dead. Its replicas move to other disks. Then it is stopped, and taken out of the cluster and the\n"
 	"configuration. Its data is not erased. If files would become less safe, the command says how, and\n"
-	"needs --accept-less-safety.\n" ASKS_HELP;
+	"needs --accept-less-safety.\n" CROSS_CLASSES_HELP ASKS_HELP;
 
 const struct command command_disk_remove = {
 	.words = "disk remove",
@@ -45,7 +45,7 @@ const struct command command_disk_remove = {
 	.help = help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_yes, &option_less_safety),
+	.options = OPTIONS(&option_yes, &option_less_safety, &option_cross_classes),
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(setup_result),
 	.run = run,

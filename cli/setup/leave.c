@@ -140,7 +140,8 @@ static bool votes_can_go(const struct setup *s, const struct cluster_status *sta
 static bool order_drain(struct setup *s, server_id_t id, bool drain)
 {
 	const struct drain_request in = {
-		.server = id, .drain = drain, .confirm = ctl_has(&s->ctl, &option_less_safety)};
+		.server = id, .drain = drain, .confirm = ctl_has(&s->ctl, &option_less_safety),
+		.cross_classes = ctl_has(&s->ctl, &option_cross_classes)};
 	struct drain_reply reply;
 	const bool good = CALL_LEADER(&s->ctl, drain, &in, &reply);
 
@@ -481,20 +482,21 @@ static enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
 }
 
 static const char leave_help[] =
-	"usage: distcloud leave [--accept-less-safety]\n\n"
+	"usage: distcloud leave [--accept-less-safety] [--cross-classes]\n\n"
 	"Moves this machine's data and votes to the others, stops its servers, revokes its certificates and\n"
 	"empties its directories. The other machines go on meanwhile. Refused while programs use its mount\n"
 	"or NFS clients are connected, or if it has the last copy or the majority needs it. If files would\n"
 	"lie on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety. If\n"
 	"it is interrupted, repeat it. On the only machine of a cluster whose datastore is empty, it undoes\n"
-	"bootstrap.\n";
+	"bootstrap.\n"
+	CROSS_CLASSES_HELP;
 
 const struct command command_leave = {
 	.words = "leave",
 	.effect = COMMAND_CHANGES,
 	.summary = "take this machine out of its cluster",
 	.help = leave_help,
-	.options = OPTIONS(&option_less_safety),
+	.options = OPTIONS(&option_less_safety, &option_cross_classes),
 	.flags = COMMAND_LOCAL,
 	.results = RESULT(setup_result),
 	.run = ctl_leave,

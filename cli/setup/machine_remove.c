@@ -297,13 +297,13 @@ static enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 }
 
 static const char machine_remove_help[] =
-	"usage: distcloud machine remove [--yes] [--accept-less-safety] NAME\n\n"
+	"usage: distcloud machine remove [--yes] [--accept-less-safety] [--cross-classes] NAME\n\n"
 	"Takes a dead machine out for good: makes its replicas anew on the others, moves its vote,\n"
 	"revokes its certificates and forgets its servers. NAME may also be its address, or the id of one\n"
 	"of its servers. A machine that answers is refused: run distcloud leave there. If files would lie\n"
 	"on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety: join\n"
 	"its successor first.\n"
-	ASKS_HELP;
+	CROSS_CLASSES_HELP ASKS_HELP;
 
 const struct command command_machine_remove = {
 	.words = "machine remove",
@@ -313,7 +313,7 @@ const struct command command_machine_remove = {
 	.help = machine_remove_help,
 	.arguments_min = 1,
 	.arguments_max = 1,
-	.options = OPTIONS(&option_yes, &option_less_safety),
+	.options = OPTIONS(&option_yes, &option_less_safety, &option_cross_classes),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.results = RESULT(removal_result),
 	.run = ctl_machine_remove,

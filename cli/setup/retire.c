@@ -13,7 +13,8 @@ bool retire_drain(struct setup *s, const struct server_list *servers, bool made_
 	bool good = true;
 
 	FOR_EACH_IN(server, servers) {
-		const struct drain_request in = {.server = server->id, .drain = true, .confirm = confirm};
+		const struct drain_request in = {.server = server->id, .drain = true, .confirm = confirm,
+		                                 .cross_classes = ctl_has(&s->ctl, &option_cross_classes)};
 
 		if (!good || server->kind != SERVER_CORE)
 			continue;

@@ -17,6 +17,17 @@ struct map *map_copy(const struct map *m, unsigned servers_max)
 	return copy;
 }
 
+struct map *map_without(const struct map *m, server_id_t server, uint16_t site)
+{
+	struct map *rest = map_copy(m, 0);
+
+	rest->servers = 0;
+	for (const struct map_server *s = m->server; s < m->server + m->servers; s++)
+		if (s->id != server && s->site != site)
+			rest->server[rest->servers++] = *s;
+	return rest;
+}
+
 void map_free(struct map *m)
 {
 	if (m)
@@ -41,7 +52,23 @@ const struct map_server *map_find_server(const struct map *m, server_id_t id)
 	return NULL;
 }
 
-/* --- the sites of projects --- */
+void map_put_server(struct map *m, const struct map_server *s)
+{
+	unsigned at = 0;
+
+	while (at < m->servers && m->server[at].id < s->id)
+		at++;
+	if (at == m->servers || m->server[at].id != s->id)
+		memmove(m->server + at + 1, m->server + at, (m->servers++ - at) * sizeof(*s));
+	m->server[at] = *s;
+}
+
+uint32_t map_weight_of(uint64_t bytes)
+{
+	return (uint32_t)MIN(MAX(bytes >> 30, (uint64_t)1), (uint64_t)UINT32_MAX);
+}
+
+/* --- the rules of projects --- */
 
 /* Where its rule is, or would be. */
 static unsigned rule_at(const struct map *m, project_t project)
@@ -59,24 +86,31 @@ static unsigned rule_at(const struct map *m, project_t project)
 	return lo;
 }
 
-uint64_t map_project_sites(const struct map *m, project_t project)
+struct map_rule map_rule_of(const struct map *m, project_t project)
 {
 	const unsigned at = project ? rule_at(m, project) : m->rules;
 
-	return at < m->rules && m->rule[at].project == project ? m->rule[at].sites : SITES_ALL;
+	if (at < m->rules && m->rule[at].project == project)
+		return m->rule[at];
+	return (struct map_rule){.project = project, .sites = SITES_ALL};
 }
 
-void map_set_project_sites(struct map *m, project_t project, uint64_t sites)
+uint64_t map_project_sites(const struct map *m, project_t project)
 {
-	const unsigned at = rule_at(m, project);
+	return map_rule_of(m, project).sites;
+}
 
-	if (at < m->rules && m->rule[at].project == project)
+void map_set_rule(struct map *m, const struct map_rule *rule)
+{
+	const unsigned at = rule_at(m, rule->project);
+
+	if (at < m->rules && m->rule[at].project == rule->project)
 		memmove(m->rule + at, m->rule + at + 1, (--m->rules - at) * sizeof(*m->rule));
-	if (sites == SITES_ALL)
+	if (rule->sites == SITES_ALL && !rule->class.name[0] && !rule->former.name[0])
 		return;
 	m->rule = mem_resize(m->rule, m->rules + 1, sizeof(*m->rule));
 	memmove(m->rule + at + 1, m->rule + at, (m->rules++ - at) * sizeof(*m->rule));
-	m->rule[at] = (struct map_rule){project, sites};
+	m->rule[at] = *rule;
 }
 
 bool map_allows_site(const struct map *m, file_id_t file, uint16_t site)

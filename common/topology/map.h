@@ -28,19 +28,31 @@ struct map_site {
 	struct prefix prefix[SITE_PREFIXES_MAX];
 };
 
+struct disk_class { /* see classes.h */
+	char name[16]; /* filled up with NUL; empty for the default class */
+};
+
 struct map_server {
 	server_id_t id;
 	uint16_t site;
 	uint32_t weight; /* capacity in GiB, at least 1 */
 	char addr[ADDR_TEXT_MAX];
 	char machine[MACHINE_NAME_MAX]; /* "": unknown, so it counts as a machine of its own */
+	struct disk_class class;
 };
 
 #define SITES_ALL UINT64_MAX /* as a set of sites, which has a bit (id - 1) for each */
 
-struct map_rule { /* the sites that may store a project's files */
+struct map_rule { /* the sites that may store a project's files, and the disks that these prefer */
 	project_t project;
 	uint64_t sites;
+	struct disk_class class;
+	struct disk_class former; /* the same, unless its files are still leaving this one */
+};
+
+struct map_step {      /* the replicas that have left their former class */
+	uint16_t site; /* those in sites of lower ids; 0: all */
+	uint8_t done;  /* and so many of each block in this site */
 };
 
 struct map {
@@ -49,6 +61,7 @@ struct map {
 	unsigned servers;  /* core servers, ascending by id */
 	unsigned rules;    /* ascending by project; one without a rule may use all sites */
 	bool four_copies;  /* as the operator has set it; map_has_four_copies() tells if it takes effect */
+	struct map_step step;
 	struct map_rule *rule;
 	struct map_site site[SITES_MAX];
 	struct map_server server[];
@@ -56,6 +69,7 @@ struct map {
 
 struct map *map_new(unsigned servers_max); /* zeroed */
 struct map *map_copy(const struct map *m, unsigned servers_max);
+struct map *map_without(const struct map *m, server_id_t server, uint16_t site); /* a copy; either may be 0 */
 void map_free(struct map *m);
 
 size_t map_encoded_bytes(const struct map *m);
@@ -63,9 +77,12 @@ void map_encode(const struct map *m, uint8_t *out);
 MUST_CHECK int map_decode(const uint8_t *p, size_t len, struct map **out); /* ERR_CORRUPT */
 
 const struct map_server *map_find_server(const struct map *m, server_id_t id); /* NULL if absent */
+void map_put_server(struct map *m, const struct map_server *s); /* adds or replaces it; `m` must have space */
+uint32_t map_weight_of(uint64_t bytes);
 
+struct map_rule map_rule_of(const struct map *m, project_t project); /* also of one that has none */
+void map_set_rule(struct map *m, const struct map_rule *rule);
 uint64_t map_project_sites(const struct map *m, project_t project);
-void map_set_project_sites(struct map *m, project_t project, uint64_t sites);
 bool map_allows_site(const struct map *m, file_id_t file, uint16_t site); /* true for 0, an empty slot */
 bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[SLOTS]);
 
@@ -98,9 +115,11 @@ void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[SLOTS
 MUST_CHECK int map_place(const struct map *m, const uint16_t sites[SLOTS], file_id_t file,
                          uint64_t block, server_id_t out[SLOTS]);
 
-/* How many core servers of that site are in one of the maps only, or have another share. 0: blocks lie where
- * they lay. 1: of the servers of a block at most one is another, however many replicas it has there. */
-unsigned map_site_changes(const struct map *a, const struct map *b, uint16_t site);
+/* Of the servers of a block with so many replicas in that site, at most this many are others by `b`. It counts
+ * the core servers that are in one of the maps only, have another share, or are preferred by the project in one
+ * of them only. 0: blocks lie where they lay. */
+unsigned map_site_changes(const struct map *a, const struct map *b, project_t project, uint16_t site,
+                          unsigned replicas);
 /* The best site for another replica of the file that is not in `but`; 0: no other one has core servers. */
 uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but, unsigned n);
 
@@ -148,7 +167,7 @@ struct map_layout {
 };
 
 /* So many servers of every block are the same in both layouts, at least. */
-unsigned map_layouts_share(struct map_layout a, struct map_layout b);
+unsigned map_layouts_share(file_id_t file, struct map_layout a, struct map_layout b);
 /* True if this server of b's map may have a block by `b` that it does not have by `a`. */
-bool map_layout_brings(struct map_layout a, struct map_layout b, const struct map_server *s);
+bool map_layout_brings(file_id_t file, struct map_layout a, struct map_layout b, const struct map_server *s);
 bool map_layout_uses(struct map_layout a, server_id_t id); /* the server may have blocks of the file */

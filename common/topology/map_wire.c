@@ -2,22 +2,43 @@
  * prefixes, each u8 family, u8 bits, 16 bytes; per server u32 id, u16 site, u32 weight, u8 address
  * length, address. If any server has a machine, or more is to come, each server's machine follows: u8 length,
  * name. From LEVEL_FOUR_COPIES on, a map with flags then has u16 0, which is no project, and u64 flags. Then
- * each rule: u16 project, u64 sites. */
-#include "common/topology/map.h"
+ * each rule: u16 project, u64 sites.
+ *
+ * With FLAG_CLASSES the flags are followed by the step (u16 site, u8 done) and each server's class, and each
+ * rule by its class and its former one. A class is u8 length and name; the default one has none. */
+#include "common/topology/classes.h"
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 
 #define RULE_BYTES 10
 #define FLAGS_BYTES 10
-#define FLAG_FOUR_COPIES 1
+#define STEP_BYTES 3
+#define FLAG_FOUR_COPIES 1u
+#define FLAG_CLASSES 2u
+
+static uint64_t flags_of(const struct map *m)
+{
+	return (m->four_copies ? FLAG_FOUR_COPIES : 0) | (map_has_classes(m) ? FLAG_CLASSES : 0);
+}
+
+static size_t classes_bytes(const struct map *m)
+{
+	size_t bytes = STEP_BYTES;
+
+	for (unsigned i = 0; i < m->servers; i++)
+		bytes += 1 + strlen(m->server[i].class.name);
+	for (unsigned i = 0; i < m->rules; i++)
+		bytes += 2 + strlen(m->rule[i].class.name) + strlen(m->rule[i].former.name);
+	return bytes;
+}
 
 static bool has_machines(const struct map *m)
 {
 	for (unsigned i = 0; i < m->servers; i++)
 		if (m->server[i].machine[0])
 			return true;
-	return m->rules > 0 || m->four_copies;
+	return m->rules > 0 || flags_of(m);
 }
 
 size_t map_encoded_bytes(const struct map *m)
@@ -28,7 +49,7 @@ size_t map_encoded_bytes(const struct map *m)
 		bytes += 4 + strlen(m->site[i].name) + m->site[i].prefixes * (size_t)18;
 	for (unsigned i = 0; i < m->servers; i++)
 		bytes += 11 + strlen(m->server[i].addr) + strlen(m->server[i].machine);
-	bytes += m->four_copies ? FLAGS_BYTES : 0;
+	bytes += (flags_of(m) ? FLAGS_BYTES : 0) + (map_has_classes(m) ? classes_bytes(m) : 0);
 	return bytes + (has_machines(m) ? m->servers : 0) + m->rules * (size_t)RULE_BYTES;
 }
 
@@ -54,6 +75,31 @@ static uint8_t *put_site(uint8_t *p, const struct map_site *s)
 	return p;
 }
 
+static void put_flags_and_rules(uint8_t *p, const struct map *m)
+{
+	const uint64_t flags = flags_of(m);
+
+	if (flags) {
+		put_u16le(p, 0);
+		put_u64le(p + 2, flags);
+		p += FLAGS_BYTES;
+	}
+	if (flags & FLAG_CLASSES) {
+		put_u16le(p, m->step.site);
+		p[2] = m->step.done;
+		p += STEP_BYTES;
+		for (unsigned i = 0; i < m->servers; i++)
+			p = put_text(p, m->server[i].class.name);
+	}
+	for (unsigned i = 0; i < m->rules; i++) {
+		put_u16le(p, m->rule[i].project);
+		put_u64le(p + 2, m->rule[i].sites);
+		p += RULE_BYTES;
+		if (flags & FLAG_CLASSES)
+			p = put_text(put_text(p, m->rule[i].class.name), m->rule[i].former.name);
+	}
+}
+
 void map_encode(const struct map *m, uint8_t *p)
 {
 	put_u64le(p, m->version);
@@ -72,15 +118,7 @@ void map_encode(const struct map *m, uint8_t *p)
 		return;
 	for (unsigned i = 0; i < m->servers; i++)
 		p = put_text(p, m->server[i].machine);
-	if (m->four_copies) {
-		put_u16le(p, 0);
-		put_u64le(p + 2, FLAG_FOUR_COPIES);
-		p += FLAGS_BYTES;
-	}
-	for (unsigned i = 0; i < m->rules; i++, p += RULE_BYTES) {
-		put_u16le(p, m->rule[i].project);
-		put_u64le(p + 2, m->rule[i].sites);
-	}
+	put_flags_and_rules(p, m);
 }
 
 static void take_text(struct cursor *c, char *out, size_t size)
@@ -131,24 +169,50 @@ static void take_server(struct cursor *c, struct map *m, unsigned i)
 		c->bad = true;
 }
 
-static void take_flags(struct cursor *c, struct map *m)
+static void take_class(struct cursor *c, struct disk_class *out)
 {
-	if (c->bad || c->left < FLAGS_BYTES || get_u16le(c->p) != 0)
-		return;
-	(void)cursor_u16(c);
-	m->four_copies = cursor_u64(c) == FLAG_FOUR_COPIES;
-	c->bad = !m->four_copies;
+	struct disk_class parsed;
+
+	take_text(c, out->name, sizeof(out->name));
+	if (!class_take(class_span(out), &parsed) || !class_same(out, &parsed))
+		c->bad = true;
 }
 
-static void take_rules(struct cursor *c, struct map *m)
+static uint64_t take_flags(struct cursor *c, struct map *m)
 {
-	m->rules = (unsigned)MIN(c->left / RULE_BYTES, (size_t)PROJECT_NUMBER_MAX);
-	m->rule = m->rules ? mem_new_array(m->rules, sizeof(*m->rule)) : NULL;
-	for (unsigned i = 0; i < m->rules; i++) {
-		m->rule[i].project = cursor_u16(c);
-		m->rule[i].sites = cursor_u64(c);
-		if (m->rule[i].project <= (i > 0 ? m->rule[i - 1].project : 0))
-			c->bad = true;
+	uint64_t flags;
+
+	if (c->bad || c->left < FLAGS_BYTES || get_u16le(c->p) != 0)
+		return 0;
+	(void)cursor_u16(c);
+	flags = cursor_u64(c);
+	c->bad = flags == 0;
+	m->four_copies = flags & FLAG_FOUR_COPIES;
+	if (flags & FLAG_CLASSES) {
+		m->step.site = cursor_u16(c);
+		m->step.done = cursor_u8(c);
+		for (unsigned i = 0; i < m->servers; i++)
+			take_class(c, &m->server[i].class);
+	}
+	return flags;
+}
+
+static void take_rules(struct cursor *c, struct map *m, uint64_t flags)
+{
+	const size_t most = MIN(c->left / RULE_BYTES, (size_t)PROJECT_NUMBER_MAX);
+
+	m->rule = most ? mem_new_array(most, sizeof(*m->rule)) : NULL;
+	for (project_t last = 0; m->rules < most && c->left > 0 && !c->bad; m->rules++) {
+		struct map_rule *r = &m->rule[m->rules];
+
+		r->project = cursor_u16(c);
+		r->sites = cursor_u64(c);
+		if (flags & FLAG_CLASSES) {
+			take_class(c, &r->class);
+			take_class(c, &r->former);
+		}
+		c->bad |= r->project <= last;
+		last = r->project;
 	}
 }
 
@@ -156,9 +220,10 @@ static void take_machines(struct cursor *c, struct map *m)
 {
 	for (unsigned i = 0; i < m->servers && !c->bad; i++)
 		take_text(c, m->server[i].machine, sizeof(m->server[i].machine));
-	take_flags(c, m);
-	take_rules(c, m);
-	if (!has_machines(m))
+	const uint64_t flags = take_flags(c, m);
+
+	take_rules(c, m, flags);
+	if (!has_machines(m) || flags != flags_of(m))
 		c->bad = true;
 }
 

@@ -1,6 +1,7 @@
 #include "common/topology/quorums.h"
 
 #include "common/base/bytes.h"
+#include "common/topology/classes.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -52,15 +53,19 @@ static uint64_t cost_floor(uint64_t who, uint32_t weight, file_id_t file, uint64
 	return (uint64_t)(int64_t)(rest * (1.44 * (1 << 24)) / weight);
 }
 
-/* Weight of a site: its core servers' together; 0 when it has none. */
-static uint32_t site_weight(const struct map *m, uint16_t site)
+/* Weight of a site: that of its core servers of the file's class, or of all if it has none of those. */
+static uint32_t site_weight(const struct map *m, file_id_t file, uint16_t site)
 {
-	uint64_t sum = 0;
+	const struct map_rule rule = map_rule_of(m, file_project(file));
+	uint64_t all = 0, of_class = 0;
 
-	for (unsigned i = 0; i < m->servers; i++)
-		if (m->server[i].site == site)
-			sum += m->server[i].weight;
-	return (uint32_t)MIN(sum, (uint64_t)UINT32_MAX);
+	for (const struct map_server *s = m->server; s < m->server + m->servers; s++) {
+		if (s->site != site)
+			continue;
+		all += s->weight;
+		of_class += class_same(&s->class, &rule.class) ? s->weight : 0;
+	}
+	return (uint32_t)MIN(of_class ? of_class : all, (uint64_t)UINT32_MAX);
 }
 
 uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but, unsigned n)
@@ -70,7 +75,7 @@ uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but,
 
 	for (unsigned i = 0; i < m->sites; i++) {
 		uint16_t site = m->site[i].id;
-		uint32_t weight = site_weight(m, site);
+		uint32_t weight = site_weight(m, file, site);
 		bool taken = weight == 0 || !map_allows_site(m, file, site);
 
 		for (unsigned j = 0; j < n; j++)
@@ -85,22 +90,6 @@ uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but,
 		}
 	}
 	return best;
-}
-
-unsigned map_site_changes(const struct map *a, const struct map *b, uint16_t site)
-{
-	unsigned n = 0, both = 0;
-
-	for (unsigned i = 0; i < a->servers; i++) {
-		const struct map_server *s = &a->server[i], *t;
-
-		if (s->site != site)
-			continue;
-		t = map_find_server(b, s->id);
-		both += t && t->site == site;
-		n += !t || t->site != site || t->weight != s->weight;
-	}
-	return n + map_site_servers(b, site) - both;
 }
 
 /* --- the sites of a file --- */
@@ -152,7 +141,7 @@ static void fit_stored(const struct map *m, file_id_t file, const uint16_t now[S
 
 	memset(out, 0, sizeof(uint16_t[SLOTS]));
 	for (unsigned k = 0; k < SLOTS; k++)
-		if (now[k] && !slots_in_site(out, now[k]) && site_weight(m, now[k]) > 0 &&
+		if (now[k] && !slots_in_site(out, now[k]) && map_site_servers(m, now[k]) > 0 &&
 		    map_allows_site(m, file, now[k]))
 			out[n++] = now[k];
 	while (n < SITES_WANTED && (out[n] = map_best_site(m, file, out, n)) != 0)
@@ -188,27 +177,33 @@ struct choice {
 	uint64_t block;
 	const struct map_server *const *chosen;
 	unsigned n;
+	const struct disk_class *class;
 };
 
-enum fitness { OWN_MACHINE, SHARED_MACHINE, UNFIT };
+/* A machine of its own comes before the class. */
+enum fitness { BEST, OTHER_CLASS, SHARED_MACHINE, SHARED_AND_OTHER, UNFIT };
 
 static inline enum fitness fitness(const struct choice *c, const struct map_server *s)
 {
-	enum fitness fit = s->site == c->site ? OWN_MACHINE : UNFIT;
+	bool shared = false;
 
-	for (unsigned k = 0; k < c->n && fit != UNFIT; k++)
+	if (s->site != c->site)
+		return UNFIT;
+	for (unsigned k = 0; k < c->n; k++) {
 		if (s == c->chosen[k])
-			fit = UNFIT;
-		else if (map_same_machine(s, c->chosen[k]))
-			fit = SHARED_MACHINE;
-	return fit;
+			return UNFIT;
+		shared = shared || map_same_machine(s, c->chosen[k]);
+	}
+	if (class_same(&s->class, c->class))
+		return shared ? SHARED_MACHINE : BEST;
+	return shared ? SHARED_AND_OTHER : OTHER_CLASS;
 }
 
 /* Of the fittest servers, the one with the lowest cost_floor(). *others: no other one of them costs less. */
 static const struct map_server *favourite(const struct map *m, const struct choice *c, uint64_t *others)
 {
 	const struct map_server *best = NULL;
-	enum fitness best_fit = SHARED_MACHINE;
+	enum fitness best_fit = SHARED_AND_OTHER;
 	uint64_t least = UINT64_MAX;
 
 	*others = UINT64_MAX;
@@ -278,6 +273,8 @@ static void order_by_machine(const struct map *m, const struct map_server **chos
 int map_place(const struct map *m, const uint16_t sites[SLOTS], file_id_t file, uint64_t block,
               server_id_t out[SLOTS])
 {
+	const struct map_rule rule = map_rule_of(m, file_project(file));
+
 	memset(out, 0, sizeof(server_id_t[SLOTS]));
 	for (unsigned i = 0; i < SLOTS; i++) {
 		const unsigned slots = slots_in_site(sites, sites[i]);
@@ -287,7 +284,9 @@ int map_place(const struct map *m, const uint16_t sites[SLOTS], file_id_t file, 
 		if (!sites[i] || out[i])
 			continue;
 		for (n = 0; n < slots_count(slots); n++) {
-			chosen[n] = next_best(m, &(struct choice){sites[i], file, block, chosen, n});
+			const struct disk_class *class = map_class_wanted(m, &rule, sites[i], n);
+
+			chosen[n] = next_best(m, &(struct choice){sites[i], file, block, chosen, n, class});
 			if (!chosen[n])
 				return -ENOENT;
 		}

@@ -106,11 +106,12 @@ static unsigned replicas_in(struct map_layout l, uint16_t site)
 
 /* Each of these replaces at most one of the site's servers of a block. Its best server does not depend on
  * machines. */
-static unsigned changes(struct map_layout a, struct map_layout b, uint16_t site)
+static unsigned changes(file_id_t file, struct map_layout a, struct map_layout b, uint16_t site)
 {
-	const bool several = MIN(replicas_in(a, site), replicas_in(b, site)) > 1;
+	const unsigned replicas = MIN(replicas_in(a, site), replicas_in(b, site));
 
-	return map_site_changes(a.map, b.map, site) + (several ? map_site_renamed(a.map, b.map, site) : 0);
+	return map_site_changes(a.map, b.map, file_project(file), site, replicas) +
+	       (replicas > 1 ? map_site_renamed(a.map, b.map, site) : 0);
 }
 
 static unsigned less(unsigned a, unsigned b)
@@ -120,7 +121,7 @@ static unsigned less(unsigned a, unsigned b)
 
 /* A site with fewer replicas takes the first of the same servers. And of the servers that are in both maps, a
  * block leaves out no more than the site has to spare. */
-static unsigned site_shares(struct map_layout a, struct map_layout b, uint16_t site)
+static unsigned site_shares(file_id_t file, struct map_layout a, struct map_layout b, uint16_t site)
 {
 	const unsigned in_a = replicas_in(a, site), in_b = replicas_in(b, site);
 	const unsigned spare = less(map_site_servers(a.map, site), in_a) +
@@ -129,26 +130,26 @@ static unsigned site_shares(struct map_layout a, struct map_layout b, uint16_t s
 
 	for (unsigned i = 0; i < a.map->servers; i++)
 		both += in_both(&a.map->server[i], b.map, site) != NULL;
-	return MAX(less(MIN(in_a, in_b), changes(a, b, site)), less(both, spare));
+	return MAX(less(MIN(in_a, in_b), changes(file, a, b, site)), less(both, spare));
 }
 
-unsigned map_layouts_share(struct map_layout a, struct map_layout b)
+unsigned map_layouts_share(file_id_t file, struct map_layout a, struct map_layout b)
 {
 	unsigned n = 0;
 
 	for (unsigned k = 0; k < SLOTS; k++)
 		if (slots_first_in_site(a.site, k))
-			n += site_shares(a, b, a.site[k]);
+			n += site_shares(file, a, b, a.site[k]);
 	return n;
 }
 
-bool map_layout_brings(struct map_layout a, struct map_layout b, const struct map_server *s)
+bool map_layout_brings(file_id_t file, struct map_layout a, struct map_layout b, const struct map_server *s)
 {
 	const unsigned in_a = replicas_in(a, s->site), in_b = replicas_in(b, s->site);
 
 	if (in_b == 0 || (in_both(s, a.map, s->site) && in_a == map_site_servers(a.map, s->site)))
 		return false;
-	return in_b > in_a || changes(a, b, s->site) > 0;
+	return in_b > in_a || changes(file, a, b, s->site) > 0;
 }
 
 bool map_layout_uses(struct map_layout a, server_id_t id)

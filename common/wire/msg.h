@@ -175,6 +175,8 @@
 	L(op_side, 148, MSG_OP_SIDE, 26)       /* which one does, while the link between them is cut */ \
 	L(op_compression, 160, MSG_OP_COMPRESSION, 27) /* of file data between sites */ \
 	L(op_copies, 182, MSG_OP_COPIES, 29) /* three or four, for two data sites */ \
+	L(op_disk_class, 183, MSG_OP_DISK_CLASS, 29) /* of a core server, which may register later */ \
+	L(op_classes_reached, 185, MSG_OP_CLASSES_REACHED, 29) /* projects have left their former class */ \
 	L(op_policy_time, 181, MSG_OP_POLICY_TIME, 28) /* a time of the policy, such as that of scrubs */ \
 	L(op_rebuild, 184, MSG_OP_REBUILD, 28) /* of the data of a dead disk, without an order */ \
 	L(op_drill, 156, MSG_OP_DRILL, 27)     /* the state of drills, and a report */ \

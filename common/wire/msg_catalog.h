@@ -102,6 +102,9 @@
 #define MSG_OP_MACHINE(X) OP_FIELDS(X) X(span, machine) X(u64, receipt_key)
 #define MSG_OP_COMPRESSION(X) OP_FIELDS(X) X(u8, on)
 #define MSG_OP_COPIES(X) OP_FIELDS(X) X(u8, copies)
+#define MSG_OP_DISK_CLASS(X) OP_FIELDS(X) X(u32, server) X(span, class)
+/* moving: class_change_bit() of the projects whose files still have to move by this map. */
+#define MSG_OP_CLASSES_REACHED(X) OP_FIELDS(X) X(u64, map) X(u64, moving)
 /* version: of the state that this one replaces; MOVED if that is another by now. report: empty for none. */
 #define MSG_OP_DRILL(X) OP_FIELDS(X) X(u64, version) X(span, state) X(span, report)
 #define MSG_OP_NOTIFY(X) OP_FIELDS(X) X(u64, version) X(span, state) /* as in op_drill */

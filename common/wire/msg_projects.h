@@ -31,7 +31,8 @@
  * as in struct catalog_project; nfs has EXPORT_PREFIX_BYTES for each network. */
 #define MSG_OP_PROJECT(X) \
 	OP_FIELDS(X) X(u8, what) X(span, name) X(u64, nonce) X(u64, now) X(u8, given) X(u64, quota_pages) \
-	X(u64, files_max) X(u64, iops) X(u64, rate) X(u64, sites) X(span, nfs)
+	X(u64, files_max) X(u64, iops) X(u64, rate) X(u64, sites) X(span, nfs) \
+	X(span, class, 29) /* empty: it stays */
 
 #define USAGE_BYTES 24 /* u64 id, u64 epoch, u64 pages */
 #define EXPORT_PREFIX_BYTES 18 /* u8 family, u8 bits, the address */

@@ -147,6 +147,8 @@ static bool run_drain(struct admin_call *call, const struct drain_request *in, s
 		return reject_not_leader(call); /* it could not estimate yet */
 	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
 		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
+	if (drain && !classes_allow_drain(call, server, site, in->cross_classes))
+		return false;
 	out->costs = drain ? arena_take_text(call->arena, safety_drain_costs(h, server, site)) : NULL;
 	word = !drain ? DRAIN_UNDO : out->costs ? DRAIN_CONFIRMED : DRAIN_SAFE;
 	if (out->costs && !in->confirm)
@@ -228,6 +230,8 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(cert_revoke, certs_run_revoke),
 	ADMIN_HANDLER(invite, join_run_invite),
 	ADMIN_HANDLER(project_change, project_run),
+	ADMIN_HANDLER(project_class, project_run_class),
+	ADMIN_HANDLER(disk_set_class, classes_run_disks),
 	ADMIN_HANDLER(project_list, project_run_list),
 	ADMIN_HANDLER(project_show, project_run_show),
 	ADMIN_HANDLER(recover, recover_run),

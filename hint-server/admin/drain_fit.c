@@ -67,6 +67,17 @@ static void count_data(struct estimate *e)
 	}
 }
 
+uint64_t fit_all_data(struct hint *h)
+{
+	struct estimate e = {.h = h};
+	uint64_t all = 0;
+
+	count_data(&e);
+	for (unsigned k = 1; k <= SITES_MAX; k++)
+		all += e.of[k].leaves + e.of[k].stays;
+	return all;
+}
+
 /* Within a site blocks are placed by weight, wherever the free space is. */
 static void count_space(struct estimate *e)
 {
@@ -98,8 +109,7 @@ static void count_space(struct estimate *e)
 	}
 }
 
-/* For people: a number, and its unit in *unit. */
-static double scaled(uint64_t bytes, const char **unit)
+double fit_scaled(uint64_t bytes, const char **unit)
 {
 	static const char *const units[] = {"MiB", "GiB", "TiB", "PiB"};
 	double value = (double)bytes / (1 << 20);
@@ -114,8 +124,8 @@ static double scaled(uint64_t bytes, const char **unit)
 static char *refusal(uint64_t moves, const char *where, uint64_t takes, const struct site_sum *tightest)
 {
 	const char *unit[3];
-	const double figure[3] = {scaled(moves, &unit[0]), scaled(takes, &unit[1]),
-	                          scaled(tightest->first_takes, &unit[2])};
+	const double figure[3] = {fit_scaled(moves, &unit[0]), fit_scaled(takes, &unit[1]),
+	                          fit_scaled(tightest->first_takes, &unit[2])};
 
 	return mem_printf("it does not fit: at least %.1f %s would have to move to %s, which can take %.1f %s; "
 	                  "core server %u has space for only %.1f %s more before moves stop. %s",
@@ -209,11 +219,11 @@ static char *site_too_small(const struct estimate *e, const struct map *then, ui
 		if (core && then->server[i].site == site)
 			bytes[i] = data_of(e, core) + capacity_for_moves(core->stats.total, core->stats.free);
 	}
-	holds = map_usable(then, FILE_ROOT, bytes);
+	holds = map_usable(then, &(struct map_rule){.sites = SITES_ALL}, bytes);
 	mem_free(bytes);
 	if (holds >= data)
 		return NULL;
-	const double figure[2] = {scaled(data, &unit[0]), scaled(holds, &unit[1])};
+	const double figure[2] = {fit_scaled(data, &unit[0]), fit_scaled(holds, &unit[1])};
 
 	return mem_printf("it does not fit: the files have about %.1f %s, and %s can hold %s of only %.1f %s "
 	                  "before moves stop. %s",
@@ -228,6 +238,8 @@ static char *rooms_too_small(const struct estimate *e, const struct map *then, u
 	uint64_t sites = 0;
 	char *text = NULL;
 
+	if (map_has_classes(then))
+		return classes_do_not_fit(e->h, then, 0, NULL);
 	for (unsigned i = 0; i < then->servers; i++)
 		sites |= site_bit(then->server[i].site);
 	for (uint16_t site = 1; site <= SITES_MAX && !text; site++)
@@ -272,10 +284,14 @@ char *third_site_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 
 	while (then->servers < SERVERS_MAX && catalog_server_next(h->catalog, s.id, &s))
 		if (s.kind == SERVER_CORE && ordered(&e, s.id, s.site))
-			then->server[then->servers++] = (struct map_server){
-				.id = s.id, .site = site, .weight = MAX((uint32_t)(s.total >> 30), 1u)};
+			map_put_server(then, &(struct map_server){.id = s.id, .site = site,
+			                                          .weight = map_weight_of(s.total),
+			                                          .class = catalog_class(h->catalog, s.id)});
 	count_data(&e);
-	if (!(text = one_not_heard(h, then)))
+	text = one_not_heard(h, then);
+	if (!text && map_has_classes(then))
+		text = classes_do_not_fit(h, then, 0, NULL);
+	else if (!text)
 		text = site_too_small(&e, then, site, file_bytes(&e, site_bit(site), copies),
 		                      "Add disks there, or delete files and run distcloud trash purge; "
 		                      "distcloud site restore takes all disks of a site into use together");
@@ -289,13 +305,9 @@ static char *too_small_for_four(const struct estimate *e, uint16_t site)
 {
 	const struct map *map = catalog_map(e->h->catalog);
 	const bool heard = any_heard(e->h, e), growing = e->h->leader->jobs.moves.left.grow > 0;
-	struct map *then = map_copy(map, 0);
+	struct map *then = map_without(map, e->server, e->server ? 0 : e->site);
 	char *text = NULL;
 
-	then->servers = 0;
-	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
-		if (!ordered(e, s->id, s->site))
-			then->server[then->servers++] = *s;
 	if (map_has_four_copies(then) && !map_has_four_copies(map))
 		text = rooms_too_small(e, then, 0, growing ? SLOTS : heard ? SITES_WANTED : SITES_WANTED - 1,
 		                       "Add space there, delete files and run distcloud trash purge, or first "
@@ -307,6 +319,15 @@ static char *too_small_for_four(const struct estimate *e, uint16_t site)
 }
 
 /* --- a drain --- */
+
+static char *too_small_by_class(struct hint *h, server_id_t server, uint16_t site)
+{
+	struct map *then = map_without(catalog_map(h->catalog), server, site);
+	char *text = classes_do_not_fit(h, then, 0, NULL);
+
+	map_free(then);
+	return text;
+}
 
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 {
@@ -324,6 +345,8 @@ char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 	text = too_small_for_four(&e, one ? one->site : site);
 	if (text || !any_heard(h, &e) || changes_shape(h, server, site))
 		return text;
+	if (map_has_classes(catalog_map(h->catalog)))
+		return too_small_by_class(h, server, site);
 	count_space(&e);
 	own = &e.of[one ? one->site : site];
 	if (!own->weight)

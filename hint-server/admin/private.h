@@ -1,6 +1,7 @@
 /* The inside of admin/. */
 #pragma once
 
+#include "common/admin/verbs/classes.h"
 #include "common/admin/verbs/cluster.h"
 #include "common/admin/verbs/join.h"
 #include "common/admin/verbs/why.h"
@@ -11,6 +12,7 @@
 #include "common/admin/verbs/notify.h"
 #include "common/admin/verbs/projects.h"
 #include "common/admin/verbs/trash.h"
+#include "hint-server/catalog/classes.h"
 #include "hint-server/health/health.h"
 
 /* --- admin.c --- */
@@ -53,7 +55,19 @@ cert_issue_handler certs_run_issue;
 cert_renew_handler certs_run_renew;
 cert_revoke_handler certs_run_revoke;
 
+/* --- classes.c, class_fit.c --- */
+disk_set_class_handler classes_run_disks;
+/* These two reject the call if they return false. `sites`: those of the order, if it has any. */
+bool classes_judge_project(struct admin_call *call, const struct project_order *in, uint64_t sites,
+                           struct class_estimate *out);
+bool classes_allow_drain(struct admin_call *call, server_id_t server, uint16_t site, bool may_cross);
+/* As drain_does_not_fit(), for any other map. `new_total`: the size of a disk in it that has not registered.
+ * `moves` may be NULL. */
+char *classes_do_not_fit(struct hint *h, const struct map *then, uint64_t new_total, uint64_t *moves);
+
 /* --- drain_fit.c --- */
+uint64_t fit_all_data(struct hint *h); /* bytes of replicas on the core servers that are heard, at least */
+double fit_scaled(uint64_t bytes, const char **unit); /* for people */
 /* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
  * for another reason. */
@@ -100,6 +114,7 @@ policy_copies_handler policy_run_copies;
 
 bool project_called(struct hint *h, const char *name, struct catalog_project *out);
 project_change_handler project_run;
+project_class_handler project_run_class;
 project_list_handler project_run_list;
 project_show_handler project_run_show;
 bool project_status(struct admin_call *call, struct cluster_status *out); /* for its members */

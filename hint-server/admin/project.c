@@ -18,6 +18,9 @@ static const char *explain(enum status status)
 		return "none of these sites has a core server; see distcloud site list";
 	case STATUS_BUSY:
 		return "another project is exported to one of these networks";
+	case STATUS_MOVED:
+		return "its files are still moving to the class that it got last: wait for that, and see "
+		       "distcloud rebalance status";
 	case STATUS_RANGE:
 		return "a cluster has 4096 projects at most, and 16383 in its life";
 	default:
@@ -81,7 +84,8 @@ static bool is_possible(struct admin_call *call, const struct msg_op_project *op
 	return why == STATUS_OK || admin_reject(call, why, "%s", explain(why));
 }
 
-bool project_run(struct admin_call *call, const struct project_order *in, struct no_fields *out UNUSED)
+/* `estimate` NULL: the verb knows no classes. */
+static bool run(struct admin_call *call, const struct project_order *in, struct class_estimate *estimate)
 {
 	struct hint *h = call->ctx;
 	struct msg m = {.type = MSG_TYPE_op_project};
@@ -101,11 +105,26 @@ bool project_run(struct admin_call *call, const struct project_order *in, struct
 	op->files_max = MIN(in->files_max, SETTING_MAX);
 	op->iops = MIN(in->iops, SETTING_MAX);
 	op->rate = MIN(in->rate, SETTING_MAX);
-	if (!take_sites(call, &in->sites, op) || !take_networks(call, &in->nfs, op) ||
-	    !is_possible(call, op, in->name))
+	if (!take_sites(call, &in->sites, op) || !take_networks(call, &in->nfs, op))
+		return false;
+	if (estimate && !classes_judge_project(call, in, op->sites, estimate))
+		return false;
+	if (estimate)
+		op->class = (struct span){(const uint8_t *)in->class, (uint32_t)strlen(in->class)};
+	if (!is_possible(call, op, in->name))
 		return false;
 	order_request(h, &m, explain);
 	return true;
+}
+
+bool project_run(struct admin_call *call, const struct project_order *in, struct no_fields *out UNUSED)
+{
+	return run(call, in, NULL);
+}
+
+bool project_run_class(struct admin_call *call, const struct project_order *in, struct class_estimate *out)
+{
+	return run(call, in, out);
 }
 
 char *project_needs_server(struct hint *h, server_id_t server, uint16_t site)

@@ -30,7 +30,8 @@ static void summarise(struct hint *h, struct arena *arena, const struct catalog_
                       struct project_summary *o)
 {
 	const struct map *map = catalog_map(h->catalog);
-	const uint64_t allowed = map_project_sites(map, p->number);
+	const struct map_rule rule = map_rule_of(map, p->number);
+	const uint64_t allowed = rule.sites;
 	struct project_activity a;
 	struct project_usage u;
 
@@ -39,6 +40,10 @@ static void summarise(struct hint *h, struct arena *arena, const struct catalog_
 	for (unsigned i = 0; i < map->sites && allowed != SITES_ALL; i++)
 		if (allowed >> (map->site[i].id - 1) & 1)
 			LIST_APPEND(arena, &o->sites, map->site[i].name);
+	if (map_has_classes(map))
+		FIELD_SET(o, class, arena_text(arena, class_text(&rule.class)));
+	if (rule_changes_class(&rule))
+		FIELD_SET(o, former_class, arena_text(arena, class_text(&rule.former)));
 	o->name = arena_text(arena, p->name);
 	o->number = p->number;
 	o->removing = p->removing;
@@ -65,7 +70,9 @@ static bool is_member(struct hint *h, const struct catalog_server *s, project_t 
 static void describe(struct hint *h, struct arena *a, const struct catalog_project *p,
                      struct project_details *o)
 {
-	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), p->number);
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_rule rule = map_rule_of(map, p->number);
+	const uint64_t allowed = rule.sites;
 	struct catalog_server s = {0};
 	char text[PREFIX_TEXT_MAX];
 	struct catalog_tls tls;
@@ -76,7 +83,11 @@ static void describe(struct hint *h, struct arena *a, const struct catalog_proje
 		prefix_format(&p->network[i], text);
 		LIST_APPEND(a, &o->nfs, arena_text(a, text));
 	}
-	o->data_sites = map_safety_in(catalog_map(h->catalog), allowed).sites;
+	o->has.sites_outside_class = map_has_classes(map);
+	for (const struct map_site *site = map->site; site < map->site + map->sites; site++)
+		if (map_outside_class(map, &rule, site->id) > 0)
+			LIST_APPEND(a, &o->sites_outside_class, site->name);
+	o->data_sites = map_safety_in(map, allowed).sites;
 	o->safety = arena_printf(a, "%s%s", safety_in(h, allowed), health_local_exception(h, p->number));
 	o->outside = catalog_outside(h->catalog, p->number);
 	o->old_sites_in_use = catalog_places_by_old_sites(h->catalog, p->number);

@@ -144,10 +144,13 @@ static void add_server(const struct hint *h, struct cluster_status *status, cons
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 	struct status_server *o = hint_add_server(h, status, s);
+	const struct disk_class class = catalog_class(h->catalog, s->id);
 
 	if (sess && o->state == SERVER_DRAINED && sess_lapsed(h, sess))
 		sess = NULL; /* a size would say that it runs: see server_runs() */
 	STATUS_SET_TEXT(status, o, machine, s->machine);
+	if (class.name[0])
+		STATUS_SET_TEXT(status, o, class, class.name);
 	put_host(h, status, o, s->addr);
 	FIELD_SET(o, session, s->session);
 	FIELD_SET(o, total, sess ? sess->stats.total : 0);
@@ -245,7 +248,7 @@ static void add_space(struct hint *h, struct cluster_status *status)
 {
 	struct msg_r_statfs usable = {0};
 
-	if (!h->leader->ready || !space_told(h, 0, &usable))
+	if (!h->leader->ready || !space_told(h, &(struct map_rule){.sites = SITES_ALL}, &usable))
 		return;
 	FIELD_SET(status, space_bytes, usable.total);
 	FIELD_SET(status, space_free, usable.free);
@@ -381,6 +384,7 @@ static struct cluster_status *make_status(struct hint *h, struct arena *a, unsig
 		projects_warn(h, status);
 		add_files(h, status, files_max);
 		add_moves(h, status);
+		health_judge_classes(h, status);
 	}
 	health_judge(h, status, files_max);
 	if (h->started && files_max == FILES_COUNTED_MAX)

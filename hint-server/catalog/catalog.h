@@ -115,7 +115,7 @@ void catalog_abort(struct catalog *c);
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
  * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side, op_compression, op_shown
- * op_rebuild, op_copies and op_policy_time use no slot
+ * op_rebuild, op_copies, op_disk_class, op_classes_reached and op_policy_time use no slot
  * (session 0, slot 0xffff); they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
@@ -186,6 +186,7 @@ struct catalog_move {
 	uint64_t map;
 	bool spread;           /* no server has to be left: it is only to spread the load */
 	bool grows;            /* no server has to be left, but the file becomes safer: that does not wait */
+	bool changes_class;    /* its map is from before the end of its project's change of class */
 	bool nameless;         /* it does not move, and needs the server until it is closed or gets a name */
 	bool damaged;          /* `nameless` is set for this instead: a restore found gaps in it */
 	uint64_t pages;        /* of the file */

@@ -543,6 +543,7 @@ static void check_sessions(struct checker *k)
 	EXPECT(k, count(k, 'e') == k->c->endings, "sessions that end");
 	EXPECT(k, identities_sound(k->c), "identities of servers");
 	EXPECT(k, rebuild_sound(k->c), "dead disks and their rebuilds");
+	EXPECT(k, classes_sound(k->c), "the classes of disks");
 	EXPECT(k, hints_sound(k->c), "the list of hint servers");
 	EXPECT(k, (count(k, 'b') > 0) == k->c->refilling, "new disks");
 	for (; scan(k, &key, &value); advance(&key)) {

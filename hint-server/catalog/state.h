@@ -25,7 +25,8 @@ struct catalog {
 		uint64_t by, to;        /* maps compared last (rebalance.c) */
 		uint64_t left, differs; /* bit per site: a server has left it; its servers or shares differ */
 		uint64_t renamed;       /* ... a server of it is on another machine */
-		uint64_t had_sites, has_sites; /* that the file's project may use */
+		uint64_t has_sites;     /* that the file's project may use */
+		project_t project;
 		struct map_safety had, has;
 	} compared;
 	uint64_t index;        /* of the entry being applied */

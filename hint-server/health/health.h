@@ -22,6 +22,10 @@ const char *health_former_path(struct hint *h, uint64_t ino, char out[HEALTH_PAT
 /* Returns `out`: the sites of the file's slots, with the fourth by its own map. */
 const uint16_t *health_file_sites(struct hint *h, const struct catalog_inode *i, uint16_t out[SLOTS]);
 
+/* --- health_classes.c --- */
+void health_judge_classes(struct hint *h, struct cluster_status *status); /* which has its inodes already */
+bool health_other_class_has_space(struct hint *h, const struct map_server *core); /* in its site */
+
 /* --- four_copies.c --- */
 void four_copies_describe(struct hint *h, struct arena *a, bool set, struct cluster_policy *out);
 /* Adds the notices of a cluster that has four copies. */

@@ -1,5 +1,6 @@
 /* Problems of the stored data: replicas that lag, space, sites, and where files lie. */
 #include "common/base/mem.h"
+#include "common/topology/classes.h"
 #include "hint-server/health/health.h"
 
 #include <stdio.h>
@@ -32,6 +33,21 @@ const char *health_which_disk(unsigned which)
 	return which == WHICH_DISK_DATA ? " (its data disk)" : "";
 }
 
+/* Only a disk of the same class helps. While another class has space, only some projects are concerned. */
+static void judge_by_class(struct hint *h, struct problem *p, struct arena *a)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_server *core = map_find_server(map, p->server);
+
+	if (!core || !map_has_classes(map) || map->servers <= SITES_WANTED)
+		return;
+	p->detail = arena_printf(a, "add --class %s", class_text(&core->class));
+	if (p->code == PROBLEM_CORE_SPACE_LOW || !health_other_class_has_space(h, core))
+		return;
+	p->code = PROBLEM_CLASS_FULL;
+	p->name = arena_printf(a, "%s in %s", class_text(&core->class), hint_site_name(h, core->site));
+}
+
 /* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
  * three disks has all data, so until then only a larger disk helps. */
 static void judge_space(struct hint *h, struct cluster_status *status)
@@ -56,6 +72,7 @@ static void judge_space(struct hint *h, struct cluster_status *status)
 		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))
 			p.code = left < FULL_BYTES ? PROBLEM_CORE_FULL : PROBLEM_CORE_NEARLY_FULL;
 		p.other = health_which_disk(sess->stats.free_disk);
+		judge_by_class(h, &p, status->arena);
 		problem_add(status, &p);
 		if (sess->stats.free_disk == WHICH_DISK_INDEX)
 			PROBLEM_ADD(status, INDEX_SPACE_LOW, .server = s.id);

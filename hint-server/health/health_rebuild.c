@@ -1,5 +1,6 @@
 /* Dead disks in the status: when their data will be rebuilt, why it is not, and that it has been. */
 #include "common/base/mem.h"
+#include "common/topology/classes.h"
 #include "hint-server/health/health.h"
 #include "hint-server/quorum/jobs/auto_rebuild.h"
 
@@ -34,6 +35,9 @@ static const struct words {
                                   "bring it back; if it is lost for good, see distcloud file recover"},
 	[OBSTACLE_INTENT_LOG] = {"it may have the only copy of commits with local durability",
                                  "bring it back; if it is lost for good, see distcloud durability takeover"},
+	[OBSTACLE_CLASS] = {"would move to disks of another class",
+                            "replace it, add a disk of its class, or permit that with distcloud server drain "
+                            "--cross-classes ID"},
 	[OBSTACLE_UNKNOWN_USAGE] = {"it is not known how much that is",
                                     "if the other disks of its site have room, run distcloud server drain ID"},
 	[OBSTACLE_NO_ROOM] = {"would be left with too little space",
@@ -52,6 +56,8 @@ static char *why_not(struct hint *h, const struct rebuild_plan *plan)
 	const char *why = words[plan->obstacle].why;
 	struct catalog_project project;
 
+	if (plan->obstacle == OBSTACLE_CLASS)
+		return mem_printf("data of class %s %s", class_text(&plan->class), why);
 	if (plan->peer)
 		return mem_printf("core server %" PRIu32 " %s", plan->peer, why);
 	if (plan->project && catalog_project(h->catalog, plan->project, &project))

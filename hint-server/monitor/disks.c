@@ -1,6 +1,6 @@
-/* Notices a core server's disk that is many times slower than the others.
+/* Notices a core server's disk that is many times slower than the others of its class.
  *
- * Each period compares the mean time of a disk's requests with the median of all disks. One that has far more
+ * Each period compares the mean time of a disk's requests with the median of those disks. One that has far more
  * to do than those is only busy, as under a rebuild. So is one that ends more requests than a slow disk could:
  * they wait in its queue. A busy disk keeps its verdict, and so does one without enough requests. */
 #include "hint-server/monitor/state.h"
@@ -48,7 +48,7 @@ static uint64_t median(uint64_t *of, unsigned n)
 	return of[n / 2];
 }
 
-static struct load usual_load(const struct monitor *m)
+static struct load usual_load(const struct monitor *m, const struct disk_class *class)
 {
 	uint64_t ns[SERVERS_MAX], weight[SERVERS_MAX];
 	unsigned n = 0;
@@ -56,7 +56,7 @@ static struct load usual_load(const struct monitor *m)
 	FOR_EACH_MEMBER(m, s) {
 		const struct load l = load_of(m, s);
 
-		if (l.ns && n < SERVERS_MAX) {
+		if (l.ns && n < SERVERS_MAX && class_same(&s->shown.class, class)) {
 			ns[n] = l.ns;
 			weight[n++] = l.weight;
 		}
@@ -86,16 +86,35 @@ static void judge(struct member_disk *d, struct load l, struct load usual)
 	}
 }
 
+/* Judges the disks of *class, and sets it to the next one by name. False: that was the last. */
+static bool judge_class(struct monitor *m, struct disk_class *class)
+{
+	const struct load usual = usual_load(m, class);
+	const struct disk_class *next = NULL;
+
+	FOR_EACH_MEMBER(m, s) {
+		const int order = strcmp(s->shown.class.name, class->name);
+
+		if (order == 0)
+			judge(&s->disk, load_of(m, s), usual);
+		else if (order > 0 && (!next || strcmp(s->shown.class.name, next->name) < 0))
+			next = &s->shown.class;
+	}
+	if (next)
+		*class = *next;
+	return next != NULL;
+}
+
 void disks_tick(struct monitor *m)
 {
-	struct load usual;
+	struct disk_class class = CLASS_DEFAULT;
 
 	if (m->now - m->disks_judged < PERIOD_MS)
 		return;
 	m->disks_judged = m->now;
-	usual = usual_load(m);
+	while (judge_class(m, &class))
+		continue;
 	FOR_EACH_MEMBER(m, s) {
-		judge(&s->disk, load_of(m, s), usual);
 		s->disk.began = member_heard(m, s);
 		s->disk.before = io_sums_of(&s->shown.figures.io);
 	}

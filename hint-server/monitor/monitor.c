@@ -5,6 +5,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/text.h"
+#include "hint-server/catalog/classes.h"
 
 #define NAMED_EVERY 16 /* reports */
 #define TICK_MS 500
@@ -320,6 +321,7 @@ static void take_machine(const struct monitor *m, struct member *s)
 
 	if (s->samples > NAMED_EVERY && s->samples % NAMED_EVERY)
 		return;
+	s->shown.class = catalog_class(hint_catalog(m->hint), s->shown.id);
 	hint_machine_of(m->hint, s->shown.id, name);
 	text_escape(s->machine, sizeof(s->machine), name[0] ? name : s->details.host);
 }

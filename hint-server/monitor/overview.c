@@ -45,6 +45,8 @@ static void add_server(const struct view *v, const struct view_server *s, struct
 		         .vote = s->votes, .space_bytes = f->space_bytes, .free_bytes = f->free_bytes,
 		         .memory_bytes = f->memory_bytes, .bad_pages = f->bad_pages, .io = rates_of(&s->rate));
 
+	if (s->class.name[0])
+		FIELD_SET(row, class, arena_text(a, s->class.name));
 	if (f->disk)
 		FIELD_SET(row, scrub, scrub_of(&f->scrub));
 }
@@ -203,6 +205,9 @@ static void add_datastore(const struct summary_datastore *d, struct arena *a, st
 	out->space = (struct overview_space){.total = d->usable_bytes, .free = d->free_bytes};
 	out->trash = (struct overview_trash){.keep_s = d->trash_keep_s, .entries = d->trash_entries,
 	                                     .bytes = d->trash_bytes};
+	for (const struct summary_class *k = d->class; k < d->class + d->classes; k++)
+		LIST_NEW(a, &out->classes, .name = arena_text(a, k->name), .disks = k->disks,
+		         .total = k->usable_bytes, .free = k->free_bytes);
 	out->schedules.count = d->schedules;
 	out->schedules.unlisted = d->attention - MIN(d->attention, (uint64_t)d->listed);
 	for (const struct summary_schedule *s = d->schedule; s < d->schedule + d->listed; s++)

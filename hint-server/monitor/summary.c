@@ -104,6 +104,17 @@ static void code_guests(struct coder *c, struct summary_guests *g)
 	code_number(c, &g->oldest_age_s);
 }
 
+static void code_classes(struct coder *c, struct summary_datastore *d)
+{
+	code_count(c, &d->classes, CLASSES_MAX);
+	for (struct summary_class *k = d->class; k < d->class + d->classes; k++) {
+		CODE_TEXT(c, k->name);
+		code_number(c, &k->disks);
+		code_number(c, &k->usable_bytes);
+		code_number(c, &k->free_bytes);
+	}
+}
+
 static void code_entry(struct coder *c, struct roster_entry *e)
 {
 	code_id(c, &e->id);
@@ -208,6 +219,17 @@ static void fill_datastore(struct summary_datastore *d, const struct cluster_sta
 	}
 }
 
+static void fill_classes(struct summary_datastore *d, const struct cluster_status *status)
+{
+	d->classes = (unsigned)MIN(status->classes.n, (size_t)CLASSES_MAX);
+	for (unsigned i = 0; i < d->classes; i++) {
+		const struct class_space *from = status->classes.at[i];
+
+		d->class[i] = (struct summary_class){"", from->disks, from->total, from->free};
+		memcpy(d->class[i].name, from->name, MIN(strlen(from->name), sizeof(d->class[i].name) - 1));
+	}
+}
+
 static void take_checks(struct summary *s, const struct cluster_status *status)
 {
 	checks_take(&s->listed, status, SEVERITY_ERROR, SEVERITY_CRITICAL);
@@ -269,6 +291,9 @@ void summary_write(struct coder *c, const struct cluster_status *status, unsigne
 	                                   status->guests.count, status->guests.fresh,
 	                                   status->guests.oldest_age_s};
 	code_guests(c, &s.guests);
+	fill_classes(&s.datastore, status);
+	if (s.datastore.classes > 0)
+		code_classes(c, &s.datastore);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -291,6 +316,8 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 			code_checks(&c, &out->rebuilds);
 		if (c.in.left > 0)
 			code_guests(&c, &out->guests);
+		if (c.in.left > 0)
+			code_classes(&c, &out->datastore);
 	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
 		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
 	}

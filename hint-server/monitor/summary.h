@@ -6,6 +6,7 @@
 
 #include "common/admin/status/problems.h"
 #include "common/stats/report.h"
+#include "common/topology/classes.h"
 #include "common/wire/level.h"
 
 #define SUMMARY_CHECKS_MAX 12u
@@ -46,6 +47,11 @@ struct summary_datastore {
 	struct summary_schedule {
 		char path[REPORT_PATH_BYTES], every[16], state[16];
 	} schedule[SUMMARY_SCHEDULES_MAX];
+	unsigned classes; /* of disks; 0: there is only the default one */
+	struct summary_class {
+		char name[sizeof(struct disk_class)];
+		uint64_t disks, usable_bytes, free_bytes;
+	} class[CLASSES_MAX];
 };
 
 struct summary_guests {

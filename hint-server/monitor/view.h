@@ -18,6 +18,7 @@ struct view_server {
 	int64_t clock_ms;      /* how far its clock is ahead of most others */
 	struct io_sums rate;   /* of figures.io, in the last seconds */
 	char machine[72];      /* as the status names it; "": unknown */
+	struct disk_class class;
 	struct figures figures;
 };
 

@@ -255,12 +255,23 @@ static void put_links(struct out *o, size_t field, double per_unit)
 	}
 }
 
+static void put_classes(struct out *o, const struct summary_datastore *d)
+{
+	number_family(o, "class_size_bytes", "Capacity of a disk class for files with all their copies.");
+	for (const struct summary_class *k = d->class; k < d->class + d->classes; k++)
+		sample_with(o, "class", k->name, (double)k->usable_bytes);
+	number_family(o, "class_free_bytes", "The free part of it.");
+	for (const struct summary_class *k = d->class; k < d->class + d->classes; k++)
+		sample_with(o, "class", k->name, (double)k->free_bytes);
+}
+
 static void put_datastore(struct out *o, const struct summary_datastore *d)
 {
 	if (!d->known)
 		return;
 	single(o, "usable_size_bytes", d->usable_bytes, "Capacity for files with all their copies, as in df.");
 	single(o, "usable_free_bytes", d->free_bytes, "The free part of it.");
+	put_classes(o, d);
 	single(o, "schedules", d->schedules, "Schedules of snapshots.");
 	single(o, "schedules_attention", d->attention, "Those whose state is not ok; at most 20.");
 	single(o, "trash_keep_seconds", d->trash_keep_s, "For how long deleted files are kept; 0: not at all.");

@@ -28,12 +28,20 @@ groups:
           summary: Project {{ $labels.culprit }} is at its quota, so its guests pause.
           description: 'To do: {{ $labels.remedy }}'
 
+      - alert: DistcloudClassFull
+        expr: max without (instance) (distcloud_problem{code="class-full"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A disk class is full or nearly so at {{ $labels.culprit }}, so its guests may pause.
+          description: 'To do: {{ $labels.remedy }}'
+
       # Without those that have an alert of their own, and those that only describe the cluster's layout.
       - alert: DistcloudWarning
         expr: |
           max without (instance) (distcloud_problem{severity="warning",
             code!~"project-full|votes-no-spare|link-slow|clock-skew|backup-failed|backup-no-space|backup-old",
-            code!~"votes-even|votes-in-one-site|sites-empty|sites-empty-old"})
+            code!~"class-full|votes-even|votes-in-one-site|sites-empty|sites-empty-old"})
         for: 15m
         labels: {severity: warning}
         annotations:

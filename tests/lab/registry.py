@@ -18,6 +18,7 @@ TESTS = [
     soak_program("sim-lasting", "... with faults that last, and what status says of them",
                  "{bin}/sim --soak {seconds} --lasting"),
     soak_program("sim-hostile", "... with peers that send senseless messages", "{bin}/sim --soak {seconds} --hostile"),
+    soak_program("sim-classes", "... with disks and projects that change their classes", "{bin}/sim --soak {seconds} --classes"),
     soak_program("sim-rooms", "... in two rooms that change between three and four copies", "{bin}/sim --soak {seconds} --rooms"),
     soak_program("sim-shapes", "... in small clusters that grow and shrink", "{bin}/sim --soak {seconds} --shapes"),
     soak_program("sim-restarts", "... while access servers are killed at any store to their ledgers",

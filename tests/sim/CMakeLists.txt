@@ -51,7 +51,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/content.c clients/deleters.c clients/guests.c clients/images.c clients/images_work.c clients/aged.c clients/load.c clients/qemu.c
 		clients/qemu_mount.c clients/racers.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/faults_rooms.c faults/hostile.c faults/lasting.c
-		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
+		operators/issuing.c operators/mover.c operators/classing.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
 		operators/fence_agent.c operators/takeover.c operators/undeleter.c operators/voting.c
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_images.c
@@ -80,7 +80,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/servers/reports.c scenarios/servers/restore.c scenarios/servers/servers.c scenarios/servers/sessions.c
 		scenarios/servers/snapshot.c scenarios/servers/timelines.c scenarios/servers/upgrade.c scenarios/servers/votes.c
 		scenarios/servers/votes_raft.c
-		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
+		scenarios/projects/limits.c scenarios/projects/classes.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
 		scenarios/snapshots/clones.c scenarios/snapshots/history.c scenarios/snapshots/places.c scenarios/snapshots/rescue.c
 		scenarios/snapshots/aging.c scenarios/snapshots/repair_cost.c
 		scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
@@ -142,6 +142,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(backups 15 SECONDS 3 --backups)
 		sim_seeds(shapes 60 SECONDS 10 --shapes)
 		sim_seeds(rooms 30 SECONDS 15 --rooms)
+		sim_seeds(classes 10 SECONDS 10 --classes)
+		sim_seeds(classes_rooms 10 SECONDS 10 --classes --rooms)
 		sim_seeds(restarts 40 SECONDS 8 CHECKS P10 --restarts)
 		sim_seeds(upgrade 21 SECONDS 10 --upgrade)
 		sim_seeds(cold 32 SECONDS 16 --cold --snapshots)

@@ -14,6 +14,7 @@
 #include "tests/sim/clients/guests.h"
 #include "tests/sim/faults/lasting.h"
 #include "tests/sim/mixed/mixed.h"
+#include "tests/sim/operators/classing.h"
 #include "tests/sim/operators/fence_agent.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/renting.h"
@@ -108,6 +109,19 @@ static void shape_snapshots(struct shape *s, const struct run_options *o)
 	s->previous &= s->upgrade;
 }
 
+static void shape_features(struct shape *s, const struct run_options *o)
+{
+	shape_backups(s, o);
+	shapes_draw(s, o);
+	shape_votes(s, o);
+	renting_draw(s, o);
+	shape_previous(s, o);
+	shape_lasting(s, o);
+	shape_durability(s, o);
+	shape_snapshots(s, o);
+	classing_draw(s, o);
+}
+
 void run_shape(struct shape *s, const struct run_options *o)
 {
 	struct random r;
@@ -172,14 +186,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	s->moves = (s->sites > 3 || s->cores_per_site > 1) && o->seed % 5 < 3;
 	s->added = s->moves && o->seed % 2;
 	s->rebalance_after = s->moves ? NSEC_SEC : 0;
-	shape_backups(s, o);
-	shapes_draw(s, o);
-	shape_votes(s, o);
-	renting_draw(s, o);
-	shape_previous(s, o);
-	shape_lasting(s, o);
-	shape_durability(s, o);
-	shape_snapshots(s, o);
+	shape_features(s, o);
 }
 
 static bool all_serving(struct cluster *c)

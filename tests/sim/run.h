@@ -15,6 +15,7 @@ struct run_options {
 	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool even;                   /* the distances are drawn for each link, never by regions */
 	bool backups;                /* every run has a site that reads without leases */
+	bool classes;           /* every run with projects has disk classes (classing.h) */
 	bool rooms;             /* every run has two rooms with several machines */
 	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */

@@ -32,6 +32,7 @@ static const char usage[] =
         "  --cold        the index of every core server is cold at random\n"
         "  --fenced      a fence agent asks the leaders all the time, as in most runs above seed 800000000\n"
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
+        "  --classes     every run has projects and disks that change their classes\n"
         "  --rooms       every run has two rooms of several machines, with three or four copies\n"
         "  --shapes      every run has a small cluster: one or two sites with core servers\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
@@ -130,7 +131,7 @@ enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OP
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
        OPT_LISTS, OPT_COLD, OPT_FENCED, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
-	OPT_ROOMS, OPT_SHARE, OPT_PAIRS, OPT_HELP };
+	OPT_CLASSES, OPT_ROOMS, OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -156,6 +157,7 @@ static const struct option options[] = {
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
         {"even", no_argument, NULL, OPT_EVEN},
+        {"classes", no_argument, NULL, OPT_CLASSES},
         {"rooms", no_argument, NULL, OPT_ROOMS},
         {"shapes", no_argument, NULL, OPT_SHAPES},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
@@ -206,6 +208,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LISTS:
 		r->lists = true;
+		break;
+	case OPT_CLASSES:
+		r->classes = r->projects = true;
 		break;
 	case OPT_ROOMS:
 		r->rooms = r->shapes = true;

@@ -9,6 +9,7 @@
  * can succeed: nothing of the file lags, the servers of all its replicas answer, and the disks here have
  * space for it. */
 #include "access-server/volume/repair/work.h"
+#include "common/topology/classes.h"
 
 #define LOOK_AGAIN NSEC_SEC
 #define LOOKS 12             /* how often files are examined within follow_writer */
@@ -183,6 +184,13 @@ static bool all_up(struct file *f)
 	return true;
 }
 
+static bool serves_here(const struct file *f, const struct map_server *s)
+{
+	const struct map_rule rule = map_rule_of(f->blocks.map, file_project(f->ino));
+
+	return s->site == f->v->config.site && map_server_serves(f->blocks.map, &rule, s);
+}
+
 /* False if a disk of this site has no space for its share of the file, or is not known to have it yet. The
  * replica that the file would give up for one here may be one of the two that a write needs (P8). */
 static bool space_here(struct file *f)
@@ -193,9 +201,9 @@ static bool space_here(struct file *f)
 	bool left = true;
 
 	for (unsigned k = 0; k < f->blocks.map->servers; k++)
-		weight += s[k].site == f->v->config.site ? s[k].weight : 0;
+		weight += serves_here(f, &s[k]) ? s[k].weight : 0;
 	for (unsigned k = 0; k < f->blocks.map->servers; k++)
-		if (s[k].site == f->v->config.site &&
+		if (serves_here(f, &s[k]) &&
 		    !space_left(f->v, s[k].id, (uint64_t)(bytes * s[k].weight / (double)weight)))
 			left = false;
 	return left;

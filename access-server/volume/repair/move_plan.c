@@ -38,7 +38,7 @@ bool move_fills(const struct file *f, const struct move_plan *p, const struct ma
 {
 	if (!p->fitted)
 		return s->site == f->repair.to_move.to;
-	return map_layout_brings(file_layout(f), (struct map_layout){p->map, p->site}, s);
+	return map_layout_brings(f->ino, file_layout(f), (struct map_layout){p->map, p->site}, s);
 }
 
 /* --- what lags --- */

@@ -17,3 +17,7 @@ SCHEMA(io_rates, IO_RATES_FIELDS);
 	X(NUMBER, time_ms, OPTIONAL, DOC("of that copy")) \
 	X(NUMBER, age_seconds, OPTIONAL)
 SCHEMA(catalog_copies, CATALOG_COPIES_FIELDS);
+
+#define CLASS_SPACE_FIELDS(X) \
+	X(TEXT, name) X(NUMBER, disks) X(NUMBER, total, DOC("for files with all their copies")) X(NUMBER, free)
+SCHEMA(class_space, CLASS_SPACE_FIELDS);

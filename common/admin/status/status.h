@@ -49,6 +49,7 @@ SCHEMA_NAMES(problem_code, PROBLEM_UNKNOWN, PROBLEM_CODES);
 	X(NUMBER, free, OPTIONAL) \
 	X(NUMBER, stale_blocks, OPTIONAL) \
 	X(NUMBER, dirty_bytes, OPTIONAL) \
+	X(TEXT, class, OPTIONAL, DOC("of a core server, unless it is the default one")) \
 	X(TEXT, version, OPTIONAL, DOC("status and upgrade have this and the rest of a server that replies")) \
 	X(TEXT, commit, OPTIONAL) \
 	X(NUMBER, level_known, OPTIONAL) \
@@ -198,6 +199,7 @@ SCHEMA(status_moves, STATUS_MOVES_FIELDS);
 	X(NUMBER, catalog_bytes, JSON_KEY("catalog.total"), OPTIONAL) \
 	X(NUMBER, space_bytes, JSON_KEY("space.total"), OPTIONAL, DOC("for files with all their copies")) \
 	X(NUMBER, space_free, JSON_KEY("space.free"), OPTIONAL) \
+	X(LIST(class_space), classes, OPTIONAL, DOC("if disks have any; space is that of the default one")) \
 	X(NUMBER, files, JSON_KEY("files.total"), OPTIONAL) \
 	X(NUMBER, inodes, JSON_KEY("files.inodes"), OPTIONAL, DOC("of all types, with the root")) \
 	X(NUMBER, files_leased, JSON_KEY("files.held"), OPTIONAL, DOC("with a write lease")) \

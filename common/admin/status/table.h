@@ -474,6 +474,15 @@
 	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
 	  "{server} has {n} % of its space left{other}", \
 	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
+	X(CLASS_FULL, "class-full", WARNING, NOTHING, \
+	  "class {name} is full or nearly so: {server} has {n} % of its space left{other}", \
+	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files of that class") \
+	X(CLASS_MISSING, "class-missing", WARNING, NOTHING, \
+	  "{name} has {other}, so its data lies on other disks there", \
+	  "run distcloud disk add --class {detail} DIRECTORY there, on a machine that lacks the class") \
+	X(CLASS_CHANGING, "class-changing", NOTICE, NOTHING, \
+	  "the files of project {name} are moving from class {detail} to class {other}", \
+	  "see distcloud rebalance status") \
 	X(INDEX_SPACE_LOW, "index-space-low", WARNING, NOTHING, \
 	  "{server} cannot use all of its data disk, since the disk with its index is too full", \
 	  "remove other files from the disk with its journal and index; or stop it, copy that " \

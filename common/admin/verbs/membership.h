@@ -29,7 +29,9 @@ ADMIN_VERB(formatted, "formatted", no_fields, formatted_reply);
 
 /* `confirm` accepts less safety for a drain, and THIRD_SITE_EFFECT for its undoing. */
 #define DRAIN_REQUEST_FIELDS(X) \
-	X(ID, server, OPTIONAL) X(TEXT, site, OPTIONAL) X(FLAG, drain, DEFAULTED) X(FLAG, confirm, DEFAULTED)
+	X(ID, server, OPTIONAL) \
+	X(TEXT, site, OPTIONAL) \
+	X(FLAG, drain, DEFAULTED) X(FLAG, confirm, DEFAULTED) X(FLAG, cross_classes, OPTIONAL)
 SCHEMA(drain_request, DRAIN_REQUEST_FIELDS);
 #define DRAIN_REPLY_FIELDS(X) \
 	CHANGE_REPLY_FIELDS(X) \

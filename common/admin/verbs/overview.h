@@ -27,6 +27,7 @@ SCHEMA(overview_scrub, OVERVIEW_SCRUB_FIELDS);
 	X(FLAG, up) X(FLAG, fenced) X(FLAG, drained) X(FLAG, vote) \
 	X(NUMBER, space_bytes) X(NUMBER, free_bytes) X(NUMBER, memory_bytes) X(NUMBER, bad_pages, DEFAULTED) \
 	X(OBJECT(io_rates), io) \
+	X(TEXT, class, OPTIONAL, DOC("of a core server, unless it is the default one")) \
 	X(OBJECT(overview_scrub), scrub, OPTIONAL, DOC("of a core server, from level 28 on"))
 SCHEMA(overview_server, OVERVIEW_SERVER_FIELDS);
 
@@ -77,6 +78,7 @@ SCHEMA(overview_guests, OVERVIEW_GUESTS_FIELDS);
 	X(OBJECT(overview_durability), durability, OPTIONAL, DOC("if there is a group")) \
 	X(OBJECT(overview_drills), drills, OPTIONAL) \
 	X(OBJECT(overview_space), space, OPTIONAL, DOC("from level 28 on")) \
+	X(LIST(class_space), classes, OPTIONAL, DOC("as in the status")) \
 	X(OBJECT(overview_trash), trash, OPTIONAL, DOC("from level 28 on")) \
 	X(OBJECT(overview_schedules), schedules, OPTIONAL, DOC("of snapshots, from level 28 on")) \
 	X(OBJECT(overview_guests), guests, OPTIONAL, DOC("as in the status, from level 29 on")) \

@@ -12,6 +12,7 @@
 	X(NUMBER, quota_bytes, OPTIONAL) X(NUMBER, files_max, OPTIONAL) \
 	X(NUMBER, iops, OPTIONAL) X(NUMBER, rate, OPTIONAL) \
 	X(TEXTS, sites, OPTIONAL, STRICT) X(TEXTS, nfs, OPTIONAL, STRICT) \
+	X(TEXT, class, OPTIONAL, STRICT) /* see classes.h */ \
 	X(TEXT, name)
 SCHEMA(project_order, PROJECT_ORDER_FIELDS);
 ADMIN_VERB(project_change, "project", project_order, no_fields, .level = LEVEL_PROJECTS);
@@ -23,7 +24,9 @@ ADMIN_VERB(project_change, "project", project_order, no_fields, .level = LEVEL_P
 	X(NUMBER, ops_per_second) X(NUMBER, iops) \
 	X(NUMBER, bytes_per_second) X(NUMBER, rate) \
 	X(NUMBER, throttled_permille) X(NUMBER, throttled_ms) \
-	X(TEXTS, sites, DOC("empty if all are allowed"))
+	X(TEXTS, sites, DOC("empty if all are allowed")) \
+	X(TEXT, class, OPTIONAL, DOC("if the cluster has disk classes")) \
+	X(TEXT, former_class, OPTIONAL, DOC("while its files are moving from there"))
 SCHEMA(project_summary, PROJECT_SUMMARY_FIELDS);
 #define PROJECT_LIST_REPLY_FIELDS(X) X(LIST(project_summary), projects)
 SCHEMA(project_list_reply, PROJECT_LIST_REPLY_FIELDS);
@@ -38,6 +41,7 @@ SCHEMA(project_member, PROJECT_MEMBER_FIELDS);
 	X(NUMBER, data_sites) X(TEXT, safety) \
 	X(NUMBER, outside, DOC("replicas in other sites")) \
 	X(FLAG, old_sites_in_use) X(FLAG, isolated) X(TEXTS, nfs) \
+	X(TEXTS, sites_outside_class, OPTIONAL, DOC("where disks of other classes have its data")) \
 	X(LIST(project_member), members)
 SCHEMA(project_details, PROJECT_DETAILS_FIELDS);
 #define PROJECT_QUERY_FIELDS(X) X(TEXT, name)

@@ -5,6 +5,7 @@
  * and afterwards, and may come back. The leader drains dead ones too (op_rebuild.c), and an operator's order
  * takes such a drain over. */
 #include "common/topology/capacity.h"
+#include "hint-server/catalog/classes.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -18,42 +19,25 @@ static bool same_weight(const struct catalog *c, uint32_t now, uint32_t then)
 	return gap <= then / 8;
 }
 
-static uint32_t weight_of(uint64_t total)
-{
-	uint64_t gib = total >> 30;
-
-	return (uint32_t)MIN(MAX(gib, (uint64_t)1), (uint64_t)UINT32_MAX);
-}
-
 static enum status map_enter(struct catalog *c, const struct server_record *s)
 {
 	const struct map_server *old = map_find_server(c->map, s->id);
-	uint32_t weight = weight_of(s->total);
-	char machine[MACHINE_NAME_MAX];
+	struct map_server now = {.id = s->id, .site = s->site, .weight = map_weight_of(s->total)};
 	struct map *next;
-	unsigned at = 0;
 
-	machine_load(c, s->id, machine);
+	machine_load(c, s->id, now.machine);
 	if (s->flags & CATALOG_SERVER_DRAINED)
 		return STATUS_OK;
 	if (old && old->site == s->site && strcmp(old->addr, s->addr) == 0 &&
-	    same_weight(c, weight, old->weight) && strcmp(old->machine, machine) == 0)
+	    same_weight(c, now.weight, old->weight) && strcmp(old->machine, now.machine) == 0)
 		return STATUS_OK;
 	if (!old && c->map->servers == SERVERS_MAX)
 		return STATUS_NO_SPACE;
-	next = map_copy(c->map, c->map->servers + 1);
-	while (at < next->servers && next->server[at].id < s->id)
-		at++;
-	if (!old) {
-		memmove(&next->server[at + 1], &next->server[at],
-		        (next->servers - at) * sizeof(next->server[0]));
-		next->servers++;
-	}
-	next->server[at] = (struct map_server){.id = s->id, .site = s->site, .weight = weight};
-	memcpy(next->server[at].addr, s->addr, sizeof(s->addr));
-	memcpy(next->server[at].machine, machine, sizeof(machine));
-	next->version++;
-	map_publish(c, next);
+	memcpy(now.addr, s->addr, sizeof(s->addr));
+	now.class = catalog_class(c, s->id);
+	next = map_copy(c->map, c->map->servers + !old);
+	map_put_server(next, &now);
+	map_change(c, next);
 	return STATUS_OK;
 }
 
@@ -94,14 +78,9 @@ static bool keeps_three(const struct map *m, server_id_t id, uint16_t site)
 
 struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site)
 {
-	struct map *m = map_copy(c->map, 0);
-	struct map_safety left;
+	struct map *m = map_without(c->map, server, site);
+	const struct map_safety left = map_safety(m);
 
-	m->servers = 0;
-	for (const struct map_server *s = c->map->server; s < c->map->server + c->map->servers; s++)
-		if (s->id != server && s->site != site)
-			m->server[m->servers++] = *s;
-	left = map_safety(m);
 	map_free(m);
 	return left;
 }
@@ -121,13 +100,7 @@ static bool can_leave(const struct catalog *c, server_id_t server, uint16_t site
 
 static void leave_map(struct catalog *c, const struct map_server *s)
 {
-	size_t at = (size_t)(s - c->map->server);
-	struct map *next = map_copy(c->map, c->map->servers);
-
-	memmove(&next->server[at], &next->server[at + 1], (next->servers - at - 1) * sizeof(next->server[0]));
-	next->servers--;
-	next->version++;
-	map_publish(c, next);
+	map_change(c, map_without(c->map, s->id, 0));
 }
 
 bool catalog_is_third_site(const struct catalog *c, uint16_t site)

@@ -52,8 +52,9 @@ static bool can_place(struct catalog *c, const struct inode *i, const struct map
 	if (!by || i->flags & INO_QUORUMS || (catalog_level(c) >= LEVEL_QUORUMS && !sites_distinct(sites)))
 		return false; /* op_reshape.c */
 	for (int j = 0; j < SITES_WANTED; j++) {
-		unsigned changes = map_site_changes(by, to, sites[j]);
-		bool shared = (slots_in_site(sites, sites[j]) & ~(1u << j)) != 0;
+		const unsigned here = slots_in_site(sites, sites[j]);
+		unsigned changes = map_site_changes(by, to, file_project(i->ino), sites[j], slots_count(here));
+		bool shared = (here & ~(1u << j)) != 0;
 
 		if (changes > 0 && (k < 0 || sites[j] != sites[k] || (shared && changes > 1)))
 			return false;

@@ -164,10 +164,9 @@ enum status op_copies(struct catalog *c, const struct msg *m, struct catalog_rep
 		return STATUS_EXISTS;
 	next = map_copy(c->map, c->map->servers);
 	next->four_copies = four;
-	next->version++;
+	map_change(c, next);
 	if (balances)
-		balance_at_once(c, next->version);
-	map_publish(c, next);
+		balance_at_once(c, c->meta.map);
 	return STATUS_OK;
 }
 

@@ -2,6 +2,7 @@
  *
  *   A 0       u64 ms that are left of the pause
  *   A server  u8 known, u64 used, u64 silent ms. None while the policy says never, or they would age */
+#include "hint-server/catalog/classes.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/rebuild.h"
 #include "hint-server/catalog/records/db.h"
@@ -106,11 +107,20 @@ static enum status note(struct catalog *c, const struct msg_op_rebuild *op)
 	return STATUS_OK;
 }
 
+static bool crosses_classes(struct catalog *c, server_id_t server)
+{
+	struct map *then = map_without(c->map, server, 0);
+	const bool crosses = catalog_crossing(c, c->map, then).site != 0;
+
+	map_free(then);
+	return crosses;
+}
+
 static enum status begin(struct catalog *c, const struct server_record *s)
 {
 	if (s->flags & CATALOG_SERVER_DRAINED)
 		return STATUS_EXISTS;
-	if (!catalog_disk(c, s->id).silent_ms || catalog_rebuild_pause_ms(c))
+	if (!catalog_disk(c, s->id).silent_ms || catalog_rebuild_pause_ms(c) || crosses_classes(c, s->id))
 		return STATUS_BUSY;
 	return drain_server(c, s->id, DRAIN_SAFE, CATALOG_SERVER_GIVEN_UP);
 }

@@ -14,6 +14,13 @@ void accept_done(struct catalog *c, const struct inode *i); /* the file was give
 
 void balance_at_once(struct catalog *c, uint64_t map); /* moves by that version need not wait */
 
+/* --- op_class.c --- */
+
+/* Publishes `next` as the newest map, after the steps of the projects that change their class. */
+void map_change(struct catalog *c, struct map *next);
+void class_store(struct catalog *c, server_id_t server, const struct disk_class *class);
+bool classes_sound(struct catalog *c);
+
 /* --- op_drain.c --- */
 
 /* Puts the server into the map: a new version, unless it is there with the same data, or is drained.

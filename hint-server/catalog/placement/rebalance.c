@@ -10,6 +10,7 @@
  * From LEVEL_QUORUMS on that holds only for files that have three sites before and after the step. All others
  * take the shape of the later map (op_reshape.c), which may have more or fewer replicas. So does one in a site
  * that its project may not use any more. Its own map allows its sites, so only files with old maps can be. */
+#include "common/topology/classes.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -30,10 +31,9 @@ static void compare(struct catalog *c, const struct map *by, project_t project)
 	const uint64_t had_sites = map_project_sites(by, project),
 		       has_sites = map_project_sites(c->map, project);
 
-	if (c->compared.by == by->version && c->compared.to == c->meta.map &&
-	    c->compared.had_sites == had_sites && c->compared.has_sites == has_sites)
+	if (c->compared.by == by->version && c->compared.to == c->meta.map && c->compared.project == project)
 		return;
-	c->compared.had_sites = had_sites;
+	c->compared.project = project;
 	c->compared.has_sites = has_sites;
 	c->compared.by = by->version;
 	c->compared.to = c->meta.map;
@@ -45,8 +45,9 @@ static void compare(struct catalog *c, const struct map *by, project_t project)
 			c->compared.left |= (uint64_t)1 << (by->server[k].site - 1);
 	for (unsigned k = 0; k < c->map->sites; k++) {
 		const uint16_t site = c->map->site[k].id;
+		const unsigned changes = map_site_changes(by, c->map, project, site, SITES_WANTED);
 
-		c->compared.differs |= (uint64_t)(map_site_changes(by, c->map, site) > 0) << (site - 1);
+		c->compared.differs |= (uint64_t)(changes > 0) << (site - 1);
 		c->compared.renamed |= (uint64_t)(map_site_renamed(by, c->map, site) > 0) << (site - 1);
 	}
 }
@@ -63,14 +64,14 @@ static uint64_t bits_of(const struct sites *s, unsigned replicas)
 }
 
 /* How many replicas of a block may be elsewhere by `to`; *which: the last of them. */
-static unsigned differing(const struct map *by, const struct map *to, const struct sites *sites,
-                          unsigned *which)
+static unsigned differing(const struct map *by, const struct map *to, project_t project,
+                          const struct sites *sites, unsigned *which)
 {
 	unsigned n = 0;
 
 	for (unsigned k = 0; k < SLOTS; k++) {
-		unsigned changes = map_site_changes(by, to, sites->at[k]);
 		unsigned here = slots_in_site(sites->at, sites->at[k]);
+		unsigned changes = map_site_changes(by, to, project, sites->at[k], slots_count(here));
 
 		if (changes == 0 || (here & ((1u << k) - 1)))
 			continue; /* that site has been counted */
@@ -127,7 +128,7 @@ static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, c
 	}
 	if (dead)
 		return STEP_BY_DEAD;
-	stay = map_layouts_share(now, then);
+	stay = map_layouts_share(i->ino, now, then);
 	if (stay > 0 && slots_are_four(now.site) && !slots_are_four(site) && map_has_four_copies(c->map))
 		return STEP_BY_THREE;
 	if (stay == 0 || drained)
@@ -158,7 +159,7 @@ static bool find_step(struct catalog *c, const struct inode *i, struct catalog_m
 		    (outside || !sites_distinct(sites.at) || map_safety_in(to, allowed).sites < SITES_WANTED)) {
 			step.from = step.to = SITE_FITTED;
 			worth = judge_reshape(c, i, by, to);
-		} else if ((n = differing(by, to, &sites, &k)) > 1) {
+		} else if ((n = differing(by, to, file_project(i->ino), &sites, &k)) > 1) {
 			continue;
 		} else if (n == 0 || find_site(to, i, &sites, k, &step)) {
 			worth = best <= STEP_ALL_NEW ? STEP_ONE_NEW : STEP_NONE;
@@ -190,6 +191,13 @@ static bool grows(const struct catalog *c, const struct sites *sites)
 	       has.machines > had.machines || c->compared.renamed & bits_of(sites, 2);
 }
 
+static bool changes_class(const struct catalog *c, const struct map *by, project_t project)
+{
+	const struct map_rule had = map_rule_of(by, project), has = map_rule_of(c->map, project);
+
+	return rule_changes_class(&has) && (by->step.site || !class_same(&had.class, &has.class));
+}
+
 static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, struct inode *i)
 {
 	const struct map *by;
@@ -205,6 +213,7 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 	compare(c, by, file_project(ino));
 	*out = (struct catalog_move){.ino = ino, .nameless = !inode_in_use(c, i) || i->flags & INO_DAMAGED,
 	                             .damaged = i->flags & INO_DAMAGED && inode_in_use(c, i),
+	                             .changes_class = changes_class(c, by, file_project(ino)),
 	                             .pages = i->pages + i->retained};
 	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1))
 		return true;

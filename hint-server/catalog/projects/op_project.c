@@ -8,6 +8,7 @@
  *
  * A change of its sites makes a new map. So everybody who places a file by one version of the map agrees on the
  * sites, and files leave other sites as they leave a drained server (rebalance.c). */
+#include "common/topology/classes.h"
 #include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
@@ -68,9 +69,26 @@ static project_t has_network(struct catalog *c, const struct catalog_project *wi
 	return 0;
 }
 
+/* A rule has one former class, so a change has to end before the next one (trap C8). */
+static enum status judge_class(const struct catalog *c, struct span name, project_t number)
+{
+	const struct map_rule rule = map_rule_of(c->map, number);
+	struct disk_class class;
+
+	if (name.len == 0)
+		return STATUS_OK;
+	if (!class_take(name, &class))
+		return STATUS_INVALID;
+	return rule_changes_class(&rule) && !class_same(&class, &rule.class) ? STATUS_MOVED : STATUS_OK;
+}
+
 static enum status take_settings(struct catalog *c, const struct msg_op_project *op, struct catalog_project *p,
                                  project_t *other)
 {
+	const enum status status = judge_class(c, op->class, p->number);
+
+	if (status != STATUS_OK)
+		return status;
 	p->quota_pages = op->given & SETTING_QUOTA ? op->quota_pages : p->quota_pages;
 	p->files_max = op->given & SETTING_FILES ? op->files_max : p->files_max;
 	p->iops = op->given & SETTING_IOPS ? op->iops : p->iops;
@@ -123,25 +141,35 @@ enum status catalog_can_project(struct catalog *c, const struct msg_op_project *
 /* --- doing it --- */
 
 /* The rules of removed projects go now, since that is not worth a map of its own. */
-static void set_sites(struct catalog *c, project_t number, uint64_t sites)
+static void set_rule(struct catalog *c, project_t number, const struct msg_op_project *op)
 {
-	const bool balances = c->meta.balance == c->meta.map;
+	const struct map_rule had = map_rule_of(c->map, number);
+	bool balances = c->meta.balance == c->meta.map; /* no share changes, so spreading need not wait again */
+	struct map_rule rule = had;
 	struct map *next;
 
-	if (map_project_sites(c->map, number) == sites)
+	if (op->given & SETTING_SITES)
+		rule.sites = op->sites;
+	if (op->class.len > 0)
+		(void)class_take(op->class, &rule.class);
+	if (op->what == PROJECT_CREATE)
+		rule.former = rule.class;
+	else
+		balances |= !class_same(&rule.class, &had.class);
+	if (rule.sites == had.sites && class_same(&rule.class, &had.class))
 		return;
 	next = map_copy(c->map, 0);
 	for (unsigned i = 0; i < c->map->rules; i++) {
-		const struct key k = key1('W', c->map->rule[i].project);
+		const struct map_rule none = {.project = c->map->rule[i].project, .sites = SITES_ALL};
+		const struct key k = key1('W', none.project);
 		struct kv_span v;
 
 		if (!db_get(c, &k, &v))
-			map_set_project_sites(next, c->map->rule[i].project, SITES_ALL);
+			map_set_rule(next, &none);
 	}
-	map_set_project_sites(next, number, sites);
-	next->version++;
-	map_publish(c, next);
-	if (balances) /* no share has changed, so spreading need not wait again */
+	map_set_rule(next, &rule);
+	map_change(c, next);
+	if (balances)
 		balance_at_once(c, c->meta.map);
 }
 
@@ -238,8 +266,7 @@ enum status op_project(struct catalog *c, const struct msg *m, struct catalog_re
 	if (op->what == PROJECT_CREATE || op->what == PROJECT_SET) {
 		c->projects.exports += (op->given & SETTING_NFS) != 0;
 		project_store(c, &p);
-		if (op->given & SETTING_SITES)
-			set_sites(c, p.number, op->sites);
+		set_rule(c, p.number, op);
 	} else {
 		if (!p.removing)
 			shut_out_members(c, &p);

@@ -1,4 +1,5 @@
 /* The core servers of a restore: finds them, fences them, reads their lists side by side, and records them. */
+#include "hint-server/catalog/classes.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
@@ -84,7 +85,7 @@ static void learn_from_records(struct restore *r)
 	struct catalog_server s = {0};
 
 	while (catalog_server_next(r->c, s.id, &s)) {
-		struct map_server server = {.id = s.id, .site = s.site};
+		struct map_server server = {.id = s.id, .site = s.site, .class = catalog_class(r->c, s.id)};
 
 		memcpy(server.addr, s.addr, sizeof(server.addr));
 		memcpy(server.machine, s.machine, sizeof(server.machine));
@@ -396,6 +397,7 @@ static void store_core(struct catalog *c, const struct restore_core *k)
 	s.ended[0] = (struct ended_session){meta_new_session(c), c->index}; /* or it would be a stranger */
 	server_store(c, &s);
 	(void)machine_store(c, s.id, machine);
+	class_store(c, s.id, &k->server.class);
 }
 
 void cores_store(struct restore *r)

@@ -3,6 +3,7 @@
  * All get new versions, above any that the old catalog can have made. So no version means two maps, and no
  * server refuses a file for a map that only it has heard of. Where versions are missing, maps are put in
  * between, since files move by one server at a time (rebalance.c). */
+#include "common/topology/classes.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
@@ -51,7 +52,8 @@ static bool is_in(const struct map *m, const struct map_server *s)
 {
 	const struct map_server *t = map_find_server(m, s->id);
 
-	return t && t->site == s->site && t->weight == s->weight && strcmp(t->machine, s->machine) == 0;
+	return t && t->site == s->site && t->weight == s->weight && strcmp(t->machine, s->machine) == 0 &&
+	       class_same(&t->class, &s->class);
 }
 
 /* A server that comes or changes, or else one that leaves; 0: none. */
@@ -116,8 +118,20 @@ void maps_renumber(struct restore *r)
 	mem_free(old);
 }
 
+/* The core servers may have noted only some of the steps, and the last of their maps may be one. */
+static void repeat_steps(struct catalog *c)
+{
+	for (unsigned i = 0; i < c->map->rules; i++)
+		if (rule_changes_class(&c->map->rule[i])) {
+			map_change(c, map_copy(c->map, 0));
+			balance_at_once(c, c->meta.map);
+			return;
+		}
+}
+
 void maps_release(struct restore *r)
 {
 	for (unsigned i = 0; i < r->maps; i++)
 		map_count(r->c, r->map[i].map->version, -1);
+	repeat_steps(r->c);
 }

@@ -360,8 +360,7 @@ enum status op_machine(struct catalog *c, const struct msg *m, struct catalog_re
 		return STATUS_OK;
 	next = map_copy(c->map, c->map->servers);
 	machine_load(c, at->id, next->server[at - c->map->server].machine);
-	next->version++;
-	map_publish(c, next);
+	map_change(c, next);
 	if (balances) /* no share has changed, so spreading need not wait again */
 		balance_at_once(c, c->meta.map);
 	return STATUS_OK;

@@ -17,6 +17,7 @@ enum rebuild_obstacle {
 	OBSTACLE_SAFETY,     /* of `project`, or with 0 of all files */
 	OBSTACLE_LONE_WRITES,
 	OBSTACLE_INTENT_LOG,
+	OBSTACLE_CLASS,      /* data of `class` would go to other disks */
 	OBSTACLE_UNKNOWN_USAGE,
 	OBSTACLE_NO_ROOM,    /* on `peer` */
 	OBSTACLE_OTHER_RUNS, /* the rebuild of `peer` */
@@ -32,6 +33,7 @@ struct rebuild_plan {
 	enum rebuild_obstacle obstacle;
 	server_id_t peer;
 	project_t project;
+	struct disk_class class;
 };
 
 /* It is heard, and its disk answers. Only while hint_knows_sessions(). */

@@ -3,6 +3,7 @@
 #include "hint-server/quorum/jobs/auto_rebuild.h"
 
 #include "common/topology/capacity.h"
+#include "hint-server/catalog/classes.h"
 #include "hint-server/quorum/jobs/drill_state.h"
 #include "hint-server/quorum/jobs/server_state.h"
 
@@ -145,22 +146,15 @@ static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struc
 	return now.machines == SITES_WANTED || (now.machines == 1 && dead_with_replicas(h, p) == 1);
 }
 
-static bool lowers_safety(struct hint *h, struct rebuild_plan *p)
+static bool lowers_safety(struct hint *h, struct rebuild_plan *p, const struct map *then)
 {
 	const struct map *map = catalog_map(h->catalog);
-	struct map *then = map_copy(map, 0);
-	bool lowers;
+	bool lowers = !stays_safe(h, p, then, SITES_ALL);
 
-	then->servers = 0;
-	FOR_EACH_CORE(map, s)
-	if (!rebuild_includes(h, p, s))
-		then->server[then->servers++] = *s;
-	lowers = !stays_safe(h, p, then, SITES_ALL);
 	for (const struct map_rule *r = map->rule; !lowers && r < map->rule + map->rules; r++) {
 		lowers = catalog_project_lives(h->catalog, r->project) && !stays_safe(h, p, then, r->sites);
 		p->project = lowers ? r->project : 0;
 	}
-	map_free(then);
 	return lowers;
 }
 
@@ -195,14 +189,23 @@ static void load_add(struct load *l, uint64_t used, uint32_t weight)
 	l->disks++;
 }
 
+/* `class` NULL: any. */
+static bool has_class(struct hint *h, server_id_t core, const struct disk_class *class)
+{
+	const struct disk_class its = catalog_class(h->catalog, core);
+
+	return !class || class_same(&its, class);
+}
+
 /* Bytes on the drained servers of the site that still have to find a place. Negative: that is not known. */
-static double still_leaving(struct hint *h, uint16_t site)
+static double still_leaving(struct hint *h, uint16_t site, const struct disk_class *class)
 {
 	struct catalog_server s = {0};
 	double bytes = 0;
 
 	while (catalog_server_next(h->catalog, s.id, &s)) {
-		if (s.site != site || !(s.flags & CATALOG_SERVER_DRAINED) || !has_replicas(h, &s))
+		if (s.site != site || !(s.flags & CATALOG_SERVER_DRAINED) || !has_replicas(h, &s) ||
+		    !has_class(h, s.id, class))
 			continue;
 		if (!catalog_disk(h->catalog, s.id).known)
 			return -1;
@@ -229,11 +232,11 @@ static double share_of(const struct hint *h, const struct rebuild_plan *p, const
 }
 
 /* A dead disk has had what it last reported. Its blocks may have grown since, as those of the others have. */
-static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p)
+static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p, const struct disk_class *class)
 {
 	const struct map *map = catalog_map(h->catalog);
 	struct load dead = {0}, site = {0}, machine = {0};
-	double moves = still_leaving(h, p->first->site);
+	double moves = still_leaving(h, p->first->site, class);
 
 	FOR_EACH_CORE(map, s)
 	{
@@ -241,7 +244,7 @@ static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p)
 		const struct sess *heard = space_heard(h, s->id);
 		const bool goes = rebuild_includes(h, p, s);
 
-		if (s->site != p->first->site)
+		if (s->site != p->first->site || !has_class(h, s->id, class))
 			continue;
 		if (moves < 0 || (goes ? !last.known : !heard))
 			return OBSTACLE_UNKNOWN_USAGE;
@@ -254,7 +257,7 @@ static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p)
 	{
 		const struct sess *heard = space_heard(h, s->id);
 
-		if (s->site != p->first->site || rebuild_includes(h, p, s))
+		if (s->site != p->first->site || rebuild_includes(h, p, s) || !has_class(h, s->id, class))
 			continue;
 		const uint64_t spare = heard->stats.total / 100 * REBUILD_SPARE_PERCENT;
 		const uint64_t takes = MIN(heard->stats.free - MIN(heard->stats.free, spare),
@@ -268,10 +271,47 @@ static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p)
 	return OBSTACLE_NONE;
 }
 
+/* A dead disk's data goes to the others of its class. If none is left, it had only what no project prefers
+ * there, and that goes to any disk. */
+static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p, const struct map *then)
+{
+	const struct map *map = catalog_map(h->catalog);
+	enum rebuild_obstacle found = OBSTACLE_NONE;
+	struct disk_class class = CLASS_DEFAULT;
+
+	do {
+		const unsigned left = map_class_servers(then, &class, p->first->site);
+
+		if (left < map_class_servers(map, &class, p->first->site))
+			found = judge_class(h, p, left ? &class : NULL);
+	} while (!found && map_class_next(map, &class));
+	return found;
+}
+
+static bool crosses_classes(struct hint *h, struct rebuild_plan *p, const struct map *then)
+{
+	const struct class_crossing x = catalog_crossing(h->catalog, catalog_map(h->catalog), then);
+
+	p->class = x.class;
+	return x.site != 0;
+}
+
 /* --- the sum --- */
 
+static struct map *without_dead(struct hint *h, const struct rebuild_plan *p)
+{
+	const struct map *map = catalog_map(h->catalog);
+	struct map *then = map_copy(map, 0);
+
+	then->servers = 0;
+	FOR_EACH_CORE(map, s)
+	if (!rebuild_includes(h, p, s))
+		then->server[then->servers++] = *s;
+	return then;
+}
+
 /* Those that need the operator come before those that pass. */
-static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *p)
+static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *p, const struct map *then)
 {
 	enum rebuild_obstacle found = standstill(h, p->first->site);
 
@@ -279,15 +319,17 @@ static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *
 		return found;
 	if ((p->peer = other_machine(h, p, false)) != 0)
 		return OBSTACLE_OTHER_DOWN;
-	if (lowers_safety(h, p))
+	if (lowers_safety(h, p, then))
 		return OBSTACLE_SAFETY;
 	if (catalog_files_alone(h->catalog, p->first->site) > 0)
 		return OBSTACLE_LONE_WRITES;
 	if (has_needed_log(h, p))
 		return OBSTACLE_INTENT_LOG;
+	if (crosses_classes(h, p, then))
+		return OBSTACLE_CLASS;
 	if ((p->peer = other_machine(h, p, true)) != 0)
 		return OBSTACLE_OTHER_RUNS;
-	if ((found = judge_space(h, p)) != OBSTACLE_NONE)
+	if ((found = judge_space(h, p, then)) != OBSTACLE_NONE)
 		return found;
 	if (catalog_can_drain(h->catalog, p->first->id, DRAIN_SAFE) != STATUS_OK)
 		return OBSTACLE_SAFETY;
@@ -299,6 +341,7 @@ static enum rebuild_obstacle find_obstacle(struct hint *h, struct rebuild_plan *
 bool rebuild_plan(struct hint *h, const struct map_server *core, struct rebuild_plan *out)
 {
 	const uint64_t after = rebuild_after_ms(h);
+	struct map *then;
 
 	*out = (struct rebuild_plan){.first = core};
 	if (disk_works(h, core->id))
@@ -312,6 +355,8 @@ bool rebuild_plan(struct hint *h, const struct map_server *core, struct rebuild_
 		out->disks++;
 		out->wait_ms = MAX(out->wait_ms, after - MIN(after, catalog_disk(h->catalog, s->id).silent_ms));
 	}
-	out->obstacle = find_obstacle(h, out);
+	then = without_dead(h, out);
+	out->obstacle = find_obstacle(h, out, then);
+	map_free(then);
 	return true;
 }

@@ -49,6 +49,7 @@ struct moves {
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
 		uint64_t first;         /* a file that has to leave or to grow; 0: none */
+		uint64_t changing;      /* class_change_bit() of the projects that still change their class */
 	} found, left;                  /* by the present walk; by the last complete one */
 	uint64_t counted;               /* the map of that one; 0: there was none */
 	uint64_t map_left;              /* by this map no file has to leave a core server */

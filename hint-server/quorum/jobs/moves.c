@@ -15,6 +15,7 @@
  * A file is not given out while its new place has no space for moves. The movers look at the space, too,
  * before each block (access-server/volume/rpc/credits.c). */
 #include "common/base/bytes.h"
+#include "hint-server/catalog/classes.h"
 #include "hint-server/quorum/state.h"
 
 #define LOOKS 512                   /* inodes per tick if none is found */
@@ -34,6 +35,13 @@ void moves_reset(struct hint *h)
 static bool spreads(struct hint *h)
 {
 	return catalog_balance(h->catalog) == CATALOG_BALANCE_ON;
+}
+
+/* A change of class was an order, so it does not wait again after each new map. */
+static bool has_turn(struct hint *h, const struct catalog_move *move)
+{
+	return !move->spread || spreads(h) ||
+	       (move->changes_class && catalog_balance(h->catalog) != CATALOG_BALANCE_OFF);
 }
 
 bool moves_done(const struct hint *h)
@@ -66,6 +74,17 @@ static bool among(uint64_t sites, uint16_t site)
 	return site && site <= SITES_MAX && sites >> (site - 1) & 1;
 }
 
+/* Only the disks of the file's class count (trap C5). A file that has to leave a server is tried even if all of
+ * those are full: the server may be of another class, and then nothing is copied. */
+static struct full_sites full_for(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_rule rule = map_rule_of(map, file_project(move->ino));
+	const struct full_sites own = full.some && map_has_classes(map) ? space_full_sites(h, &rule) : full;
+
+	return (struct full_sites){.some = own.some, .all = move->spread ? own.all : full.all};
+}
+
 /* False if the replica has to go to a site that is full, and no other site will do. Within a site one full
  * server does not stop all moves: those that take blocks from it give it space again. */
 static bool has_space(struct hint *h, struct full_sites full, const struct catalog_move *move)
@@ -74,6 +93,7 @@ static bool has_space(struct hint *h, struct full_sites full, const struct catal
 	uint16_t but[SITES_MAX];
 	unsigned n = 0;
 
+	full = full_for(h, full, move);
 	if (move->from == move->to)
 		return !among(full.all, move->to);
 	if (!among(full.some, move->to))
@@ -95,6 +115,21 @@ static void walk_begin(struct moves *m, uint64_t map, nsec_t now)
 	m->began = now;
 }
 
+static void end_class_changes(struct hint *h)
+{
+	const struct moves *m = &h->leader->jobs.moves;
+	const struct map *map = catalog_map(h->catalog);
+	const struct msg_op_classes_reached end = {.slot = 0xffff, .map = m->map, .moving = m->left.changing};
+	const struct msg op = {.type = MSG_TYPE_op_classes_reached, .op_classes_reached = end};
+
+	for (unsigned i = 0; i < map->rules && m->map == map->version; i++)
+		if (rule_changes_class(&map->rule[i]) &&
+		    !(m->left.changing & class_change_bit(map->rule[i].project))) {
+			propose_own(h, &op);
+			return;
+		}
+}
+
 static void walk_end(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->leader->jobs.moves;
@@ -106,13 +141,14 @@ static void walk_end(struct hint *h, nsec_t now)
 	m->filler = m->left.files > 0 || m->left.grow > 0 || m->left.spread > 0;
 	if (m->found.files == 0)
 		m->map_left = m->map;
+	end_class_changes(h);
 }
 
 static void take(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
 	struct moves *m = &h->leader->jobs.moves;
 
-	if (move->map == 0 || m->n == MOVES_MAX || (move->spread && !spreads(h)) || !has_space(h, full, move))
+	if (move->map == 0 || m->n == MOVES_MAX || !has_turn(h, move) || !has_space(h, full, move))
 		return;
 	for (unsigned i = 0; i < m->n; i++)
 		if (m->list[i].ino == move->ino)
@@ -126,7 +162,9 @@ static bool stuck(struct hint *h, struct full_sites full, const struct catalog_m
 		return false;
 	if (move->map == 0)
 		return true;
-	return move->from == move->to ? among(full.some, move->to) : !has_space(h, full, move);
+	if (move->from == move->to)
+		return among(full_for(h, full, move).some, move->to);
+	return !has_space(h, full, move);
 }
 
 static void count(struct hint *h, struct full_sites full, const struct catalog_move *move)
@@ -139,6 +177,8 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 	c->stuck += stuck(h, full, move);
 	c->nameless += move->nameless && !move->damaged;
 	c->damaged += move->damaged;
+	if (move->changes_class && !move->nameless)
+		c->changing |= class_change_bit(file_project(move->ino));
 	if (!c->first && !move->spread)
 		c->first = move->ino;
 	c->pages += move->nameless ? 0 : move->pages;
@@ -149,7 +189,7 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 static void walk_on(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
-	const struct full_sites full = space_full_sites(h);
+	const struct full_sites full = space_full_sites(h, NULL);
 	struct moves *m = &h->leader->jobs.moves;
 	struct catalog_move move;
 
@@ -168,7 +208,7 @@ static void walk_on(struct hint *h)
 static void fill(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
-	const struct full_sites full = space_full_sites(h);
+	const struct full_sites full = space_full_sites(h, NULL);
 	struct moves *m = &h->leader->jobs.moves;
 	struct catalog_move move;
 
@@ -191,7 +231,7 @@ static nsec_t start_spreading(struct hint *h, nsec_t now)
 
 	if (m->left.spread == 0 || after == NSEC_NEVER || catalog_balance(h->catalog) != CATALOG_BALANCE_WAITS)
 		return NSEC_NEVER;
-	if (space_full_sites(h).some)
+	if (space_full_sites(h, NULL).some)
 		after = MIN(after, WALK_PAUSE);
 	if (now < m->map_since + after)
 		return m->map_since + after;
@@ -216,7 +256,8 @@ nsec_t moves_tick(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->leader->jobs.moves;
 	const uint64_t map = catalog_map(h->catalog)->version;
-	bool more = m->left.files > 0 || m->left.grow > 0 || (m->left.spread > 0 && spreads(h));
+	bool more = m->left.files > 0 || m->left.grow > 0 || m->left.changing ||
+	            (m->left.spread > 0 && spreads(h));
 	nsec_t begins;
 
 	if (!h->leader->ready)
@@ -293,6 +334,7 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (site[k] != move->from && !site_up(h, site[k]))
 			return false;
+	full = full_for(h, full, move);
 	while (move->to && (!site_up(h, move->to) || (move->to != move->from && among(full.some, move->to)))) {
 		down[n++] = move->to;
 		if (n == SITES_MAX || !catalog_move_elsewhere(h->catalog, move, down, n))
@@ -376,7 +418,7 @@ struct setback moves_obstacle(struct hint *h, uint64_t ino)
 		return s;
 	if (move.nameless)
 		s.cause = move.damaged ? SETBACK_DAMAGED : SETBACK_NAMELESS;
-	else if (move.map == 0 || stuck(h, space_full_sites(h), &move))
+	else if (move.map == 0 || stuck(h, space_full_sites(h, NULL), &move))
 		s.cause = SETBACK_NO_PLACE;
 	else if ((s.server = server_down(h, &i, &move)) != 0)
 		s.cause = SETBACK_UNREACHED;
@@ -401,7 +443,7 @@ static bool still(struct hint *h, struct full_sites full, const struct move_to_d
 		m->pages += t->pages;
 		return false;
 	}
-	return out->map != 0 && (!out->spread || spreads(h)) && has_space(h, full, out);
+	return out->map != 0 && has_turn(h, out) && has_space(h, full, out);
 }
 
 /* Finds a file for that session to move; false: none. Those that have to leave a server come first. */
@@ -446,7 +488,7 @@ void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 {
 	struct moves *m = &h->leader->jobs.moves;
 	const struct msg_q_move *ask = &q->q_move;
-	const struct full_sites full = m->n ? space_full_sites(h) : (struct full_sites){0};
+	const struct full_sites full = m->n ? space_full_sites(h, NULL) : (struct full_sites){0};
 	uint8_t *p = m->answer;
 	struct catalog_move move = {0};
 

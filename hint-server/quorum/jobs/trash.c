@@ -3,6 +3,7 @@
  * session is asked or ended (trap S12). */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "common/topology/classes.h"
 #include "hint-server/catalog/inventory.h"
 #include "hint-server/catalog/omissions.h"
 #include "hint-server/quorum/state.h"
@@ -187,32 +188,64 @@ struct shortfall {
 	bool urgent;
 };
 
+static bool is_short(const struct sess *core)
+{
+	return core && core->stats.free < core->stats.total / 100 * FREE_PERCENT;
+}
+
+/* Of the disks that share the data of its site with it. */
+static uint64_t size_of_class(struct hint *h, const struct map_server *core)
+{
+	const struct map *map = catalog_map(h->catalog);
+	uint64_t total = 0;
+
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (s->site == core->site && class_same(&s->class, &core->class) && space_heard(h, s->id))
+			total += space_heard(h, s->id)->stats.total;
+	return total;
+}
+
 static struct shortfall shortfall_of_disks(struct hint *h)
 {
 	const struct map *map = catalog_map(h->catalog);
-	uint64_t in_site[SITES_MAX + 1] = {0};
 	struct shortfall s = {0};
 
-	for (const struct map_server *core = map->server; core < map->server + map->servers; core++) {
-		const struct sess *sess = space_heard(h, core->id);
-
-		in_site[core->site] += sess ? sess->stats.total : 0;
-	}
 	for (const struct map_server *core = map->server; core < map->server + map->servers; core++) {
 		const struct sess *sess = space_heard(h, core->id);
 		const uint64_t total = sess ? sess->stats.total : 0, wanted = total / 100 * FREE_PERCENT;
 		const unsigned copies = MAX(catalog_copies(h->catalog) / MAX(sites_with_cores(map), 1u), 1u);
 
-		if (!sess || sess->stats.free >= wanted)
+		if (!is_short(sess))
 			continue;
 		const unsigned __int128 bytes = (unsigned __int128)(wanted - sess->stats.free) *
-		                                MAX(in_site[core->site] / copies, total) / total;
+		                                MAX(size_of_class(h, core) / copies, total) / total;
 
 		s.pages = MAX(s.pages, (uint64_t)(bytes / PAGE_BYTES) + 1);
 		s.sites |= (uint64_t)1 << (core->site - 1);
 		s.urgent |= sess->stats.free < total / 100 * URGENT_PERCENT;
 	}
 	return s;
+}
+
+/* A full class must not cost another one its trash (trap C5). Classes may have changed since, so this goes by
+ * the map that places the file. */
+static bool uses_short_disk(struct hint *h, const struct catalog_inode *i, uint16_t site)
+{
+	struct catalog_layout file;
+
+	if (!map_has_classes(catalog_map(h->catalog)) || !catalog_layout(h->catalog, i, &file))
+		return true;
+	const struct map *map = file.map;
+	struct map_rule rule = map_rule_of(map, file_project(i->fields.ino));
+
+	rule.class = *map_class_wanted(map, &rule, site, 0);
+	const bool lacks = map_outside_class(map, &rule, site) > 0;
+
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (s->site == site && (lacks || class_same(&s->class, &rule.class)) &&
+		    is_short(space_heard(h, s->id)) && map_server_serves(map, &rule, s))
+			return true;
+	return false;
 }
 
 /* A snapshot's pages lie with its origin. */
@@ -226,7 +259,7 @@ static bool lies_in(struct hint *h, uint64_t ino, uint64_t sites)
 	const uint16_t site[SLOTS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 
 	for (unsigned k = 0; k < SLOTS; k++)
-		if (site[k] && sites >> (site[k] - 1) & 1)
+		if (site[k] && sites >> (site[k] - 1) & 1 && uses_short_disk(h, &i, site[k]))
 			return true;
 	return false;
 }

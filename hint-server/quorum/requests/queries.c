@@ -418,8 +418,9 @@ static bool tell_space(struct hint *h, const struct msg_q_statfs *q, struct msg_
 {
 	const project_t member_of = sess_project(h, q->session);
 	const project_t project = member_of ? member_of : file_project(q->ino);
+	const struct map_rule rule = map_rule_of(catalog_map(h->catalog), project);
 
-	if (!space_told(h, project, r))
+	if (!space_told(h, &rule, r))
 		return false;
 	if (project)
 		space_of_project(h, project, r);

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
+#include "common/topology/classes.h"
 #include "common/topology/usable.h"
 
 /* Of the core servers in the map that have reported to this leader. */
@@ -11,13 +12,16 @@ struct space_sum {
 	nsec_t awaited; /* until when to wait for one that has not; 0: for none */
 };
 
-static struct space_sum sum_up(struct hint *h, const struct map *map)
+/* `class` NULL: of all. */
+static struct space_sum sum_up(struct hint *h, const struct map *map, const struct disk_class *class)
 {
 	struct space_sum sum = {0};
 
 	for (unsigned i = 0; i < map->servers; i++) {
 		const struct sess *sess = sessions_of_server(h, map->server[i].id);
 
+		if (class && !class_same(class, &map->server[i].class))
+			continue;
 		if (sess && sess->stats.total) {
 			sum.total += sess->stats.total;
 			sum.free += sess->stats.free;
@@ -30,10 +34,11 @@ static struct space_sum sum_up(struct hint *h, const struct map *map)
 
 /* A server that is away, or has not reported to this leader yet, counts with the same share of free space as
  * the others, so that df does not change because of it. */
-bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r)
+bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs *r)
 {
 	const struct map *map = catalog_map(h->catalog);
-	const struct space_sum sum = sum_up(h, map);
+	const struct space_sum own = sum_up(h, map, &rule->class);
+	const struct space_sum sum = own.total || own.awaited ? own : sum_up(h, map, NULL);
 	uint64_t *total, *left;
 
 	if (!sum.total && sum.awaited) {
@@ -55,8 +60,8 @@ bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r)
 			                     MAX(sum.total, (uint64_t)1));
 		}
 	}
-	r->total = map_usable(map, project_root(project), total);
-	r->free = map_usable(map, project_root(project), left);
+	r->total = map_usable(map, rule, total);
+	r->free = map_usable(map, rule, left);
 	mem_free(total);
 	return true;
 }
@@ -93,15 +98,19 @@ const struct sess *space_heard(const struct hint *h, server_id_t core)
 	return s && heard(h, s) ? s : NULL;
 }
 
-struct full_sites space_full_sites(const struct hint *h)
+struct full_sites space_full_sites(const struct hint *h, const struct map_rule *rule)
 {
 	const struct map *map = catalog_map(h->catalog);
-	uint64_t full = 0, not_full = 0;
+	uint64_t full = 0, not_full = 0, lacking = 0;
 
+	for (const struct map_site *s = map->site; rule && s < map->site + map->sites; s++)
+		lacking |= (uint64_t)(map_outside_class(map, rule, s->id) > 0) << (s->id - 1);
 	for (const struct sess *s = h->leader->sessions.table; s; s = s->hh.next) {
 		const struct map_server *core = s->kind == SERVER_CORE ? map_find_server(map, s->server) : NULL;
 
 		if (!core)
+			continue;
+		if (rule && !class_same(&core->class, &rule->class) && !(lacking >> (core->site - 1) & 1))
 			continue;
 		if (heard(h, s) && capacity_for_moves(s->stats.total, s->stats.free) == 0)
 			full |= (uint64_t)1 << (core->site - 1);

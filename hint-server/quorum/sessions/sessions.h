@@ -168,7 +168,7 @@ void clocks_warn(const struct hint *h, struct cluster_status *status);
 
 /* --- data_space.c: free space for new data, as heartbeats report it --- */
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */
-bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r);
+bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs *r);
 void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r); /* after space_told() */
 /* The session of a core server that runs and has reported its space; else NULL. */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
@@ -177,4 +177,5 @@ bool space_is_full(const struct hint *h, server_id_t core);
 struct full_sites {
 	uint64_t some, all;
 };
-struct full_sites space_full_sites(const struct hint *h);
+/* With a rule, only the servers count that its project uses. */
+struct full_sites space_full_sites(const struct hint *h, const struct map_rule *rule);

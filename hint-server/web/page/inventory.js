@@ -68,7 +68,8 @@ const moment = (ms) => `${day(ms)}, ${time(ms)}`;
 
 function showDisks(disks) {
   table("disks", ["disk", "state", "space", "throughput", "last scrub", "next scrub"], disks.map((disk) => [
-    [`core server ${disk.id}`, html("small", {}, [disk.machine, disk.site].filter(Boolean).join(" in "))],
+    [`core server ${disk.id}${disk.class ? `, class ${disk.class}` : ""}`,
+      html("small", {}, [disk.machine, disk.site].filter(Boolean).join(" in "))],
     diskState(disk), space([disk]), disk.up ? rate(disk.io.read.bytes + disk.io.write.bytes) : "–",
     !disk.scrub ? "–" : disk.scrub.completed_ms ? moment(disk.scrub.completed_ms) : "never", scrubState(disk),
   ]), "There is none.");
@@ -91,9 +92,10 @@ function sayScrubs(disks) {
   ];
 }
 
-function saySpace({ total, free }, disks) {
+function saySpace({ total, free }, classes, disks) {
   if (!total) return ["No core server has told its size yet."];
-  return [...gauge({ free, total }), html("small", {}, "What fits with all its copies, as df says it.",
+  const gauges = classes?.map((one) => html("div", {}, ...gauge(one), ` in class ${one.name}`)) ?? gauge({ free, total });
+  return [...gauges, html("small", {}, "What fits with all its copies, as df says it.",
     disks.some((disk) => !disk.up && !disk.drained) ? bad(" That assumes that the missing disks return.") : "")];
 }
 
@@ -124,7 +126,7 @@ export function showInventory(view) {
   const unknown = [view.led ? "Not known before the upgrade is finished." : "Not known without a leader."];
   showMachines(servers, view.leader);
   showDisks(disks);
-  show("space", ...(view.space ? saySpace(view.space, disks) : unknown));
+  show("space", ...(view.space ? saySpace(view.space, view.classes, disks) : unknown));
   show("scrubs", ...(sayScrubs(disks.filter((disk) => !disk.drained)) ?? unknown));
   show("schedules", ...(view.schedules ? saySchedules(view.schedules) : unknown));
   show("backups", ...(view.guests ? sayBackups(view.guests)

@@ -2,6 +2,7 @@
 
 #include "common/topology/capacity.h"
 #include "core-server/store/store.h"
+#include "hint-server/catalog/classes.h"
 #include "hint-server/catalog/rebuild.h"
 #include "tests/sim/scenarios/stage.h"
 
@@ -56,6 +57,16 @@ static bool other_machine_lacks(const struct check_rebuilds *k, const struct nod
 	return false;
 }
 
+/* In a random run the classes may have changed since the leader's decision. */
+static bool was_last_of_class(struct catalog *catalog, const struct node *n)
+{
+	const struct disk_class class = catalog_class(catalog, n->id);
+	const struct map_rule rule = map_rule_of(catalog_map(catalog), file_project(n->c->root));
+
+	return !n->c->shape.classes && class.name[0] && class_same(&class, &rule.class) &&
+	       map_class_servers(catalog_map(catalog), &class, (uint16_t)n->site) == 0;
+}
+
 static const char *fault_of(const struct check_rebuilds *k, struct catalog *catalog, const struct node *n)
 {
 	const nsec_t after = catalog_policy(catalog).time[POLICY_REBUILD_AFTER].seconds * NSEC_SEC;
@@ -68,6 +79,8 @@ static const char *fault_of(const struct check_rebuilds *k, struct catalog *cata
 		return "it has not been off for long enough";
 	if (other_machine_lacks(k, n))
 		return "another machine is off, and not rebuilt";
+	if (was_last_of_class(catalog, n))
+		return "its site has no other disk of its class";
 	if (catalog_rebuild_pause_ms(catalog))
 		return "there is a pause";
 	if (catalog_restored(catalog).open)

@@ -76,17 +76,16 @@ static struct span span_of(const char *text)
 	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 }
 
-static int order(struct cluster *c, enum project_word what, const char *name, const char *settings, nsec_t time)
+int tenants_verb(struct cluster *c, const char *verb, const char *json, nsec_t time)
 {
-	char *text = mem_printf("{'what': %d, 'name': '%s', 'nonce': %" PRIu64 "%s%s}", what, name,
-	                        c->tenants->asked - FIRST_ID + 1, settings[0] ? ", " : "", settings);
+	char *text = mem_printf("%s", json);
 	const nsec_t until = c->w.now + time;
 	struct msg m = {.type = MSG_TYPE_admin};
 	int status = -1;
 
 	for (char *p = text; (p = strchr(p, '\''));)
 		*p = '"';
-	m.admin = (struct msg_admin){.verb = span_of("project"), .json = span_of(text)};
+	m.admin = (struct msg_admin){.verb = span_of(verb), .json = span_of(text)};
 	world_trace(&c->w, "the operator orders %s", text);
 	for (unsigned n = 0; c->w.now < until && !c->w.failed; n++) {
 		status = tenants_ask(c, cluster_access_id(1 + n % c->shape.sites), m);
@@ -94,6 +93,16 @@ static int order(struct cluster *c, enum project_word what, const char *name, co
 			break;
 		stage_wait(c, AFTER_ERROR);
 	}
+	mem_free(text);
+	return status;
+}
+
+static int order(struct cluster *c, enum project_word what, const char *name, const char *settings, nsec_t time)
+{
+	char *text = mem_printf("{'what': %d, 'name': '%s', 'nonce': %" PRIu64 "%s%s}", what, name,
+	                        c->tenants->asked - FIRST_ID + 1, settings[0] ? ", " : "", settings);
+	const int status = tenants_verb(c, "project", text, time);
+
 	mem_free(text);
 	return status;
 }

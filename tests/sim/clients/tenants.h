@@ -55,6 +55,8 @@ void tenants_started(struct node *n);
 
 /* Hands the message to the leader as if `from` had sent it, and returns the status of the answer; -1: none. */
 int tenants_ask(struct cluster *c, server_id_t from, struct msg m);
+/* The same for a verb, which is repeated for that time until a leader answers. `json` has ' for ". */
+int tenants_verb(struct cluster *c, const char *verb, const char *json, nsec_t time);
 /* The operator's order, repeated until a leader answers. `settings` is JSON, with ' for ". */
 int tenants_order(struct cluster *c, enum project_word what, const char *name, const char *settings);
 /* The same, given once. It may be carried out later, too. */

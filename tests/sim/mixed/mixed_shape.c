@@ -1,6 +1,7 @@
 /* What a mixed run has. One feature changes the draw of another only where it needs that one. */
 #include "tests/sim/mixed/mixed.h"
 
+#include "tests/sim/operators/classing.h"
 #include "tests/sim/operators/shapes.h"
 #include "tests/support/chance.h"
 
@@ -135,6 +136,7 @@ void mixed_shape(struct shape *s, const struct run_options *o)
 	draw_settings(s, &r);
 	draw_servers(s, &r, o->rooms);
 	draw_clients(s, &r);
+	classing_draw(s, o);
 	s->faults_for = (HAS(s, TAKEOVER) || s->lone_writers ? 5 : 2 + below(&r, 2)) * NSEC_SEC +
 	                below(&r, 2000) * NSEC_MSEC;
 	if (o->until)

@@ -5,6 +5,7 @@
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/operators/classing.h"
 #include "tests/sim/scenarios/stage.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/support/chance.h"
@@ -83,6 +84,8 @@ void renting_start(struct cluster *c, unsigned fault_classes)
 	c->tenants->disks_forget = fault_classes & (FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
 	tenants_create(c, names[GEO], "'quota_bytes': 786432, 'iops': 20");
 	tenants_create(c, names[BIO], draw(c, 3) ? "'quota_bytes': 524288" : "'files_max': 6");
+	classing_start(c);
+	classing_act(c, names[GEO]);
 	change_sites(c, GEO);
 	for (unsigned i = 0; i < MIN(c->shape.sites, 4u) && !c->w.failed; i++)
 		tenants_write(tenants_join(c, i, GEO + i % 2, names[GEO + i % 2]), 64, true);
@@ -90,6 +93,8 @@ void renting_start(struct cluster *c, unsigned fault_classes)
 
 void renting_act(struct cluster *c, unsigned thirds)
 {
+	classing_act(c, names[HOME]);
+	classing_act(c, names[GEO + thirds % 2]);
 	if (c->shape.projects && thirds == 1)
 		change_sites(c, GEO + (project_t)draw(c, 2));
 	if (c->shape.projects && thirds == 2 && draw(c, 3) == 0) {
@@ -156,6 +161,8 @@ bool renting_finish(struct cluster *c)
 
 bool renting_check(struct cluster *c)
 {
+	if (c->shape.classes)
+		classing_check_end(c);
 	if (c->shape.projects)
 		projects_check_end(c);
 	return !c->w.failed;

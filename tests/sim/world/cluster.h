@@ -44,6 +44,7 @@ struct shape {
 	unsigned clients;           /* per access server, of each kind below */
 	unsigned members;           /* more access servers in each site, which come later, for projects */
 	bool projects;              /* a random run has some (renting.h) */
+	bool classes;               /* ... and disk classes, which change (classing.h) */
 	bool snapshots;             /* a random run has some, and clones (images.h) */
 	unsigned clone_thirds;      /* of these are clones */
 	bool guest;                 /* a mixed run has that of vm.h */

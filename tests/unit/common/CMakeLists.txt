@@ -6,7 +6,7 @@ dc_unit_test(unit_wire scope.c wire.c wire_values.c LIBS dc_wire)
 dc_unit_test(unit_intent_log intent_log.c LIBS dc_wire)
 dc_unit_test(unit_stale stale.c LIBS dc_wire)
 dc_unit_test(unit_schedule fair.c window.c pace.c backlog.c LIBS dc_schedule)
-dc_unit_test(unit_topology topology/four_copies.c topology/placement.c topology/topology.c topology/usable.c
+dc_unit_test(unit_topology topology/classes.c topology/four_copies.c topology/placement.c topology/topology.c topology/usable.c
 	LIBS dc_topology PkgConfig::XXHASH)
 dc_unit_test(unit_kv kv.c kv_fetch.c LIBS dc_kv_fetch dc_kv_lmdb dc_kv_worker)
 dc_unit_test(unit_state_dir state_dir.c LIBS dc_state_dir)

@@ -132,9 +132,9 @@ Test(hardware, counts_the_projects_that_may_use_the_site)
 	const struct hardware h = {
 		.disk = {behind(6, TIB, 7, TIB), behind(6, TIB, 8, TIB)}, .disks = 2, .map = m};
 
-	map_set_project_sites(m, 5, 6);
+	map_set_rule(m, &(struct map_rule){.project = 5, .sites = 6});
 	cr_assert_str_eq(findings(&h), "");
-	map_set_project_sites(m, 6, 3);
+	map_set_rule(m, &(struct map_rule){.project = 6, .sites = 3});
 	cr_assert_str_eq(findings(&h), "t");
 	map_free(m);
 }

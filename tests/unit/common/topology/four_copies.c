@@ -51,7 +51,7 @@ Test(four_copies, the_flag_is_encoded_with_and_without_rules_and_machines)
 
 		m->four_copies = variant & 1;
 		if (variant & 2)
-			map_set_project_sites(m, 7, 1);
+			map_set_rule(m, &(struct map_rule){.project = 7, .sites = 1});
 		for (unsigned i = 0; variant & 4 && i < m->servers; i++)
 			m->server[i].machine[0] = '\0';
 		map_encode(m, bytes);
@@ -126,7 +126,7 @@ static void expect_no_fourth(struct map *m, uint64_t project_sites)
 {
 	uint16_t site[SLOTS];
 
-	map_set_project_sites(m, 1, project_sites);
+	map_set_rule(m, &(struct map_rule){.project = 1, .sites = project_sites});
 	cr_assert_eq(map_choose_sites(m, project_root(1), 1, site), 0);
 	cr_assert_not(slots_are_four(site));
 	cr_assert_leq(map_safety_in(m, project_sites).copies, 3);
@@ -173,7 +173,7 @@ Test(four_copies, the_usable_space_is_what_the_smaller_site_holds_twice)
 
 		for (unsigned i = 0; i < m->servers; i++)
 			bytes[i] = (uint64_t)m->server[i].weight << 30;
-		cr_assert_eq(map_usable(m, FILE_ROOT, bytes),
+		cr_assert_eq(map_usable(m, &(struct map_rule){.sites = SITES_ALL}, bytes),
 		             MIN(holds_twice(m, 1, bytes), holds_twice(m, 2, bytes)), "seed %u", seed);
 		map_free(m);
 	}

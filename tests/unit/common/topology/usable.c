@@ -26,8 +26,7 @@ static uint64_t usable(const struct disk *disk, uint64_t allowed)
 		m->sites = MAX(m->sites, disk->site);
 		m->site[disk->site - 1].id = disk->site;
 	}
-	map_set_project_sites(m, 1, allowed);
-	result = map_usable(m, project_root(1), bytes);
+	result = map_usable(m, &(struct map_rule){.sites = allowed}, bytes);
 	map_free(m);
 	return result / GIB;
 }
