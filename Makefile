@@ -45,6 +45,12 @@ install: programs
 package:
 	@common/package/build "$(SUITE)" "$(ARCH)"
 
+# The manual as a site with a search, in build/html. SOURCE_URL: where links to the source lead.
+.PHONY: manual
+manual:
+	@.ci/install-packages --manual
+	@common/package/site/build build
+
 # The plug-in for Proxmox VE 8 and 9, in build/.
 .PHONY: package-proxmox
 package-proxmox:

@@ -4,12 +4,17 @@
 # than their own they would ask for a full stop.
 install(FILES protocol DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
+add_custom_target(manual_site ALL COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/build ${CMAKE_CURRENT_BINARY_DIR} VERBATIM)
+install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/html DESTINATION ${CMAKE_INSTALL_DOCDIR})
+
 # What is linked statically is a part of the package, so its licence is, too.
 file(READ copyright copyright)
 if(DC_STATIC_RAFT)
 	file(READ /usr/share/doc/libraft-dev/copyright raft)
 	string(APPEND copyright "\nlibraft is linked statically. Its copyright file:\n\n${raft}")
 endif()
+file(READ /usr/share/doc/libjs-lunr/copyright lunr)
+string(APPEND copyright "\nThe manual's search has a copy of lunr.js. Its copyright file:\n\n${lunr}")
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/copyright "${copyright}")
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY DESTINATION /etc/distcloud)

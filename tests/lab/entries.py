@@ -77,10 +77,11 @@ def thread(name, seconds, **more):
     return dataclasses.replace(with_servers("thread", "thread", name, seconds, **more), name=name)
 
 
-def without_servers(name, labels, *, words="", needs="", seconds=0, builds=""):
-    """labels: check for `make check`, quick for `make test`, both or none."""
+def without_servers(name, labels, *, words="", needs="", seconds=0, builds="", computes=True):
+    """labels: check for `make check`, quick for `make test`, both or none.
+    computes: it has no timeouts, and can run at the lowest priority."""
     tier = next((tier for tier in ("check", "quick") if tier in labels.split()), "full")
-    return Test(name, tier, words, needs=needs, computes=True, directory=name, labels=f"lab {labels}", seconds=seconds,
+    return Test(name, tier, words, needs=needs, computes=computes, directory=name, labels=f"lab {labels}", seconds=seconds,
                 builds=builds)
 
 

@@ -350,6 +350,9 @@ TESTS = [
             soak("how-to-two-rooms", "two rooms with four copies are set up by their page; a third site joins and leaves",
                  words="set-up-two-rooms"),
             needs="loop"),
+    *script("install/manual_site.py",
+            without_servers("manual_search", "", words="{dir}", needs="root namespaces mkdocs chromium chromedriver", seconds=15,
+                            computes=False)),
     *script("install/other_systems.py", without_servers("other_systems", "quick", needs="root namespaces apt-get")),
 
     *script("faults/luks.py", soak("luks", "a hint and a core server on an encrypted disk"), needs="tun linux.uml cryptsetup"),

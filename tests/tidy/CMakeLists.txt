@@ -14,6 +14,8 @@ if(NOT DC_SANITIZE)
 		LABELS tidy check quick COMPUTES)
 	dc_test(manual COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
+	dc_test(manual_site COMMAND ${CMAKE_SOURCE_DIR}/common/package/site/build ${CMAKE_CURRENT_BINARY_DIR}
+		LABELS tidy check COMPUTES NEEDS mkdocs)
 	dc_test(installed_manual COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/installed_manual.py
 		${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR} LABELS tidy quick COMPUTES)
 	dc_test(problems COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/problems.py ${CMAKE_SOURCE_DIR}

@@ -89,6 +89,9 @@ def check_tunnel(prefix):
                 yield f"connect-sites.md: distcloud@{name} lacks {order}"
 
 
+SITE = "share/doc/distcloud/html/index.html"    # only a package has it, since it needs mkdocs
+
+
 def check_paths(prefix):
     """What the manual and the templates name of ours below /usr is where a package has it."""
     with open(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../cli/proxmox/package")) as f:
@@ -98,7 +101,7 @@ def check_paths(prefix):
     for page in pages + [os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../README.md")]:
         with open(page) as f:
             named = re.findall(r"(?<![\w/.])(?:/usr(?:/local)?|(?=/s?bin/))/([\w/.@-]*distcloud[\w/.@-]*)", f.read())
-        for path in sorted({path.rstrip(".") for path in named} - for_proxmox):
+        for path in sorted({path.rstrip(".") for path in named} - for_proxmox - {SITE}):
             there = os.path.join(prefix, path)
             if not os.access(there, os.X_OK if "bin/" in path else os.F_OK):
                 yield f"{os.path.basename(page)} names /usr/{path}, which is not installed"

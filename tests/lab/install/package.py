@@ -51,6 +51,7 @@ def check_contents(package):
         expect(f".g{commit}~" in version and said == f"distcloud {version.partition('+')[0]} ({commit})\n",
                f"commit {commit} is version {version}, and says {said}")
         pages = run(["git", "-C", f"{ROOT}/docs", "ls-files"]).split()
+        pages += ["html/" + page.replace("README", "index").replace(".md", ".html") for page in [*pages, "pages.js", "lunr.js"]]
         missing = [page for page in pages if not os.path.isfile(f"{files}/usr/share/doc/distcloud/{page}")]
         expect(not missing, f"of docs/ the package lacks {missing}")
 
