@@ -18,7 +18,8 @@ import types
 
 ROOT, BUILD = map(os.path.realpath, sys.argv[1:])
 LAB, BENCH = f"{ROOT}/tests/lab", f"{ROOT}/bench"
-TOOLS = ("demo", "for_ctest.py", "nfs/nfs_in_guest.py", "released/released_make.py", "vm/small_guest.py")   # no tests
+TOOLS = ("demo", "for_ctest.py", "monitoring/page_picture.py", "nfs/nfs_in_guest.py", "released/released_make.py",
+         "vm/small_guest.py")   # no tests
 RUNS_ITSELF = f"{LAB}/scale/bystanders.py"      # a module, which starts its writers as a process
 
 

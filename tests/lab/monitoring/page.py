@@ -3,28 +3,24 @@
 It lists machines and disks, and tells of space, scrubs, schedules, backups and the trash.
 
 usage: page.py BINDIR DIRECTORY
-SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/pictures/page.png is its cut-wide.png.
+SCREENSHOTS: a directory for pictures of it, after 40 s of history.
 WIDTH: of the phone, in pixels.
 """
 
-import functools
 import json
 import os
 import re
-import socket
 import sys
 import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.monitoring.browser import Browser
-from lab.monitoring.watching import PORT, Writer, cut_off, expect, host, need, request, serve_http
+from lab.monitoring.watching import PORT, Writer, cut_off, expect, host, name_machines, need, request, serve_http
 from lab.snapshots.backing_up import backup
 from cluster import Cluster, main_guard, wait_for
-from isolate import libc_call
 
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
 MARKUP, MARKUP_SHOWN = "<img src=x onerror=alert(1)>\n\udcff.qcow2", "<img src=x onerror=alert(1)>\\n\\xff.qcow2"
-CLONE_NEWUTS = 0x04000000
 WIDE, PHONE = (1280, 900, "light"), (int(os.environ.get("WIDTH", 360)), 740, "dark")
 # The texts that are broken into lines of fewer than ten letters, or reach beyond their box.
 SQUEEZED = """[...document.querySelectorAll('td, dd, li, h1')].filter(e => {
@@ -33,15 +29,6 @@ SQUEEZED = """[...document.querySelectorAll('td, dd, li, h1')].filter(e => {
     const lines = range.getClientRects().length;
     return (lines > 1 && range.toString().length < 10 * (lines - 1)) || e.getBoundingClientRect().right > box.right;
 }).map(e => e.textContent)"""
-
-
-def name_machines(cluster):
-    """Each site is one machine: st1, st2, st3."""
-    def become(name):
-        libc_call("unshare", CLONE_NEWUTS)
-        socket.sethostname(name)
-    for s in cluster.servers:
-        s.popen = functools.partial(s.popen, preexec_fn=functools.partial(become, f"st{cluster.sites.index(s.site) + 1}"))
 
 
 def shows(browser, selector, words):

@@ -1,17 +1,21 @@
 """What the tests of monitoring share."""
 
 import contextlib
+import functools
 import http.client
 import json
 import multiprocessing
 import os
 import re
 import shutil
+import socket
 import sys
 
 import workload
 from cluster import Failure, run
+from isolate import libc_call
 
+CLONE_NEWUTS = 0x04000000
 PORT = 7280
 WEB = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../../hint-server/web")
 
@@ -35,6 +39,15 @@ def host(server):
 def serve_http(cluster):
     for hint in cluster.of("hint"):
         hint.options["http"] = f"{host(hint)}:{PORT}"
+
+
+def name_machines(cluster):
+    """Each site is one machine: st1, st2, st3."""
+    def become(name):
+        libc_call("unshare", CLONE_NEWUTS)
+        socket.sethostname(name)
+    for s in cluster.servers:
+        s.popen = functools.partial(s.popen, preexec_fn=functools.partial(become, f"st{cluster.sites.index(s.site) + 1}"))
 
 
 def request(address, path, method="GET", body=None, headers=None, source=None, port=PORT):

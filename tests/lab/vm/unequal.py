@@ -50,8 +50,9 @@ class Sites(NetCluster):
 
 
 @contextlib.contextmanager
-def sites(bindir, root, access=None):
-    """They begin CLOSE, with one machine each. Leadership does not follow the load. access: options of the access servers."""
+def sites(bindir, root, access=None, prepare=None):
+    """They begin CLOSE, with one machine each. Leadership does not follow the load. access: options of the access servers.
+    prepare(cluster) is called before the servers start."""
     t = topology.load(os.path.join(folders.TOPOLOGIES, "triangle.conf"))
     t.bfd = ()      # lost packets and a busy machine are not to change the routes
     for site in t.sites.values():
@@ -59,6 +60,8 @@ def sites(bindir, root, access=None):
     with net.Network(t, os.path.join(root, "net"), bindir) as network:
         cluster = Sites(network, {"hint": {"follow": "never"}, "access": access or {}})
         cluster.spread(cluster.sites, CLOSE)
+        if prepare:
+            prepare(cluster)
         network.wait_converged(120)
         try:
             cluster.start(120)
