@@ -65,11 +65,12 @@ void faults_lose_room_and_disk(struct faults *f)
 			node_crash(&c->node[i], true);
 	work_on(f, true);
 	/* In a larger room, a holder that fails after the disk can need --accept-loss (trap R6). A server
-	 * that has crashed may still become the holder until its session has ended. */
+	 * that has crashed may still become the holder until its session has ended. Below
+	 * LEVEL_FOUR_COPIES the catalog has to act as 0.4.0 does, which needs it there anyway (trap F8). */
 	const bool large = c->shape.machines[room - 1] > 2;
 
 	stage_wait(c, large ? 2 * c->shape.session_timeout : 0);
-	if (!c->w.failed && all_survive(c, room)) {
+	if (!c->w.failed && !(large && c->shape.old_programs) && all_survive(c, room)) {
 		struct node *n = stage_core(c, room, (unsigned)draw(f, c->shape.cores[room - 1]));
 
 		world_trace(&c->w, "disk of %u is lost while its room is alone", n->id);
