@@ -15,9 +15,9 @@ NUMBERS = itertools.count()
 
 
 def state_of(directories):
-    """It changes with every write to them."""
+    """It changes with every write to them. st_blocks is no part of it: ext4 raises that when it writes a file back."""
     paths = (os.path.join(place, name) for d in directories for place, _, names in os.walk(d) for name in [".", *names])
-    return {p: (s.st_size, s.st_blocks, s.st_mtime_ns, s.st_ctime_ns) for p in paths for s in [os.lstat(p)]}
+    return {p: (s.st_size, s.st_mtime_ns, s.st_ctime_ns) for p in paths for s in [os.lstat(p)]}
 
 
 def quick_dump(top):
