@@ -145,6 +145,38 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 
 /* --- leases --- */
 
+/* True if a recovery finds enough replicas. With fewer than three sites and a server away, that depends on the
+ * machines and on new disks, which `file recover` examines. */
+static bool open_recovers(const struct why_reply *why)
+{
+	struct text_list sites = {0};
+	unsigned reached = 0, current = 0;
+
+	FOR_EACH_IN(r, &why->replicas) {
+		bool all = r->servers.n > 0;
+
+		FOR_EACH_IN(s, &r->servers)
+			all &= state_is_not_missed(s->state);
+		reached += all;
+		current += all && !r->stale;
+		if (!texts_have(&sites, r->site))
+			LIST_APPEND(ctl_arena(), &sites, r->site);
+	}
+	if (why->lost_two_disks)
+		return false;
+	return reached == why->replicas.n ||
+	       (sites.n == SITES_WANTED && current >= 2 && why->quorums.alone.n == 0);
+}
+
+/* For a file of which open_recovers() is false. */
+static const char *recovery_needs(const struct why_reply *why)
+{
+	if (why->lost_two_disks)
+		return "the file waits for a lost disk, or for distcloud file recover --accept-loss PATH";
+	return "an open may wait for the core servers that are away, and distcloud file recover PATH says "
+	       "whether the file needs --accept-loss without them";
+}
+
 static void say_holder(const struct why_reply *why, struct verdict *v)
 {
 	const struct why_server *holder = &why->holder;
@@ -155,9 +187,10 @@ static void say_holder(const struct why_reply *why, struct verdict *v)
 	     holder->id, why_where(&holder->where), why->epoch);
 	if (!state_is_not_missed(holder->state) && !log_waits(why)) {
 		v->wrong++;
-		tell(v, "- that server has no session (%s): others have the file as soon as they open it, "
-		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu32
-		     "\n", FIELD_TEXT_OF(why_server, holder, state), holder->id);
+		tell(v, "- that server has no session (%s): %s; if that server is gone for good: distcloud "
+		     "server forget %" PRIu32 "\n", FIELD_TEXT_OF(why_server, holder, state),
+		     open_recovers(why) ? "others have the file as soon as they open it, which recovers it"
+		                        : recovery_needs(why), holder->id);
 	}
 	if (why->has.asked_back_ms) {
 		v->wrong += why->asked_back_ms > 1000;
@@ -244,7 +277,12 @@ static void say_unclean(const struct why_reply *why, struct verdict *v)
 	if (!why->unclean || log_waits(why))
 		return;
 	v->wrong++;
-	if (why->has.lost_by)
+	if (!open_recovers(why) && why->has.lost_by)
+		tell(v, "- access server %" PRIu32 "%s held it for writing when its session ended: %s\n",
+		     by->id, why_where(&by->where), recovery_needs(why));
+	else if (!open_recovers(why))
+		tell(v, "- its writer's session ended: %s\n", recovery_needs(why));
+	else if (why->has.lost_by)
 		tell(v, "- access server %" PRIu32 "%s held it for writing when its session ended, and may "
 		     "come back to it: opening the file recovers it at once, otherwise that happens in "
 		     "%.0f s\n", by->id, why_where(&by->where), seconds(why->recovered_in_ms));
