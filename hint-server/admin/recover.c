@@ -26,14 +26,16 @@ static enum replica_condition judge(struct hint *h, const struct map *map, uint1
 	return !any ? LEFT_AWAY : empty ? LEFT_EMPTY : LEFT_WHOLE;
 }
 
-static void add_older(struct arena *a, struct file_loss *o, const struct stale_map *stale, unsigned whole)
+/* `whole`: the sets of slots that a block may have left. */
+static void add_older(struct arena *a, struct file_loss *o, const struct stale_map *stale, slot_sets_t whole)
 {
 	struct stale_run run;
 	uint64_t at = 0;
 
 	o->has.older = true;
-	while (o->older.n < RANGES_SHOWN_MAX && loss_next_older(stale, whole, &at, &run))
-		LIST_NEW(a, &o->older, .first = run.first, .last = run.last);
+	while (o->older.n < RANGES_SHOWN_MAX && loss_next_older(stale, 0, &at, &run))
+		if (!slot_sets_meet(whole, slot_set(SLOTS_ALL & ~run.mask)))
+			LIST_NEW(a, &o->older, .first = run.first, .last = run.last);
 }
 
 static const char two_are_whole[] = "two of its replicas are whole and in reach: nothing of it is lost";
@@ -98,26 +100,39 @@ static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i
 	return NULL;
 }
 
-/* With four copies, a server that is gone leaves the other replica of its site whole. Returns such slots of
- * a block that is worst off. */
-static unsigned whole_of_four(struct hint *h, const struct catalog_inode *i, struct map_layout l,
-                              const struct stale_map *stale)
+/* With four copies, a server that is gone leaves the other replica of its site whole. Returns the sets of
+ * such slots, which differ from block to block in a site with three or more machines. */
+static slot_sets_t whole_of_four(const struct new_disks *d, const struct catalog_inode *i, struct map_layout l)
 {
-	unsigned whole;
+	unsigned empty = 0;
 
-	if (!slots_are_four(l.site) || (i->refill && stale->servers_n == 0))
+	if (!slots_are_four(l.site) || (i->refill && d->stale->servers_n == 0))
 		return 0;
-	whole = (unsigned)__builtin_ctz(slots_left(l, is_gone, &(struct new_disks){h, i->fields.ino, stale}));
 	for (unsigned k = 0; k < SLOTS; k++)
-		whole &= ~((unsigned)stale_whole(stale, k) << k);
-	return whole;
+		empty |= (unsigned)stale_whole(d->stale, k) << k;
+	return slot_sets_without(slots_left(l, is_gone, d), slot_set(empty));
+}
+
+/* `split`: only one of the site's two replicas is whole. The servers that are gone stand for the other one. */
+static void add_servers(struct arena *a, struct recover_replica *r, const struct new_disks *d,
+                        const struct map *map, uint16_t site, bool split)
+{
+	bool any_gone = false;
+
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		any_gone |= s->site == site && is_gone(d, s->id);
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (s->site == site && (!split || !any_gone || is_gone(d, s->id) != (r->state == LEFT_WHOLE)))
+			numbers_append(a, &r->servers, s->id);
 }
 
 static const char *report(struct hint *h, struct arena *a, struct file_loss *o, const struct catalog_inode *i)
 {
 	const uint16_t *site = health_file_sites(h, i, (uint16_t[SLOTS]){0});
-	unsigned empty, whole, n[CONDITIONS] = {0};
+	unsigned empty, worst, whole = 0, n[CONDITIONS] = {0};
 	struct stale_map stale;
+	const struct new_disks disks = {h, i->fields.ino, &stale};
+	slot_sets_t of_four;
 	struct map *map;
 	const char *why;
 
@@ -130,21 +145,20 @@ static const char *report(struct hint *h, struct arena *a, struct file_loss *o, 
 	for (unsigned k = 0; k < map->servers; k++)
 		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
 			empty |= slots_in_site(site, map->server[k].site);
-	whole = whole_of_four(h, i, (struct map_layout){map, site}, &stale);
+	of_four = whole_of_four(&disks, i, (struct map_layout){map, site});
+	worst = of_four ? (unsigned)__builtin_ctz(of_four) : 0;
 	for (unsigned k = 0; k < SLOTS && site[k]; k++) {
 		enum replica_condition left =
-			whole >> k & 1 ? LEFT_WHOLE : judge(h, map, site[k], empty >> k & 1);
+			worst >> k & 1 ? LEFT_WHOLE : judge(h, map, site[k], empty >> k & 1);
 		struct recover_replica *r = LIST_NEW(a, &o->replicas, .state = left);
 
 		n[left]++;
 		whole |= left == LEFT_WHOLE ? 1u << k : 0;
 		r->site = arena_text(a, hint_site_name(h, site[k]));
-		for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
-			if (s->site == site[k])
-				numbers_append(a, &r->servers, s->id);
+		add_servers(a, r, &disks, map, site[k], slots_count(worst & slots_in_site(site, site[k])) == 1);
 	}
 	map_free(map);
-	add_older(a, o, &stale, whole);
+	add_older(a, o, &stale, of_four ? of_four : slot_set(whole));
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS && (i->quorums || !sites_distinct(site)))
 		why = refusal_by_list(h, i, &stale);
 	else

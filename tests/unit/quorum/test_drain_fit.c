@@ -319,6 +319,20 @@ Test(drain_fit, a_site_that_is_alone_tells_whether_it_survives_the_loss_of_a_dis
 	          !strstr(answer, "nothing of it"));
 }
 
+/* The server that is away has the first replica of some blocks, and their second one may be stale. */
+Test(drain_fit, recover_names_the_server_that_a_large_room_lacks_and_the_blocks_that_may_need_it)
+{
+	start((const char *const[CORES]){"nara", "nara", "b", "b", "b"}, alike);
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	write_without(create_file("file"), 2, true);
+	for (unsigned core = 0; core < 3; core++)
+		silence(core);
+	EXPECT_ORDER("recover", "{\"path\": \"/file\", \"accept_loss\": false}", STATUS_OK,
+	             "\"state\":\"whole\",\"servers\":[103,104]");
+	cr_assert(strstr(answer, "\"state\":\"out of reach\",\"servers\":[102]"), "%s", answer);
+	cr_assert(strstr(answer, "\"older\":[{\"first\":0,\"last\":0}]"), "%s", answer);
+}
+
 Test(drain_fit, a_file_that_still_has_three_copies_may_not_survive_that)
 {
 	start_rooms();
