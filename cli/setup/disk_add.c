@@ -353,6 +353,7 @@ static enum ctl_exit add(struct disk_work *w)
 		return setup_end(s, CTL_OK, false, NULL);
 	}
 	disk_say_plan(w);
+	install_say_four_copies(s, w->status, config_site_name(&d->server, d->server.own_site), 1);
 	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
 	if (!disk_add(w, false))

@@ -225,6 +225,35 @@ bool install_use_third_site(struct setup *s, const char *site)
 	return CALL_LEADER(&s->ctl, drain, &in, &(struct drain_reply){0});
 }
 
+bool install_begins_four_copies(const struct cluster_status *status, const char *site, unsigned disks)
+{
+	const char *other = NULL;
+	unsigned here = 0, there = 0;
+
+	FOR_EACH_IN(server, &status->servers) {
+		if (!server_has_data(server) || server->state == SERVER_DRAINING)
+			continue;
+		if (strcmp(server->site, site) == 0) {
+			here++;
+			continue;
+		}
+		if (other && strcmp(server->site, other) != 0)
+			return false;
+		other = server->site;
+		there++;
+	}
+	return status->policy.copies == SLOTS && status->copies < SLOTS && there >= 2 && here + disks >= 2;
+}
+
+void install_say_four_copies(const struct setup *s, const struct cluster_status *status, const char *site,
+                             unsigned disks)
+{
+	if (install_begins_four_copies(status, site, disks))
+		setup_say(s, "  the policy of four copies takes effect: each of the two sites gets two copies "
+		             "of every file, and it is not checked that they fit. For three, run distcloud "
+		             "policy set --copies 3 --accept-less-safety");
+}
+
 static const struct config_here *first_missing(const struct config *c, const struct cluster_status *status)
 {
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {

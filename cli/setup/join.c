@@ -203,6 +203,9 @@ static bool disks_suit_cluster(struct setup *s, struct joining *j)
 	                             (slow_disk_has_level(status) && slow_disk_judge_ssd(s, status, NULL, 0)));
 
 	s->level = status ? status->level : s->level;
+	if (good)
+		install_say_four_copies(s, status, config_site_name(&j->plan.config, j->plan.config.own_site),
+		                        s->options->disks);
 	j->declined = good && third_site(s, status) && !confirm_third_site(s);
 	return good && !j->declined;
 }

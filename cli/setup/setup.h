@@ -89,6 +89,10 @@ struct cluster_status *install_wait(struct setup *s); /* until all are up; the s
 /* True if disks there would end four copies. They register as drained then. */
 bool install_is_third_site(const struct cluster_status *status, const char *site);
 bool install_use_third_site(struct setup *s, const char *site); /* once the operator has agreed */
+/* True if so many more disks there give effect to a policy of four copies. */
+bool install_begins_four_copies(const struct cluster_status *status, const char *site, unsigned disks);
+void install_say_four_copies(const struct setup *s, const struct cluster_status *status, const char *site,
+                             unsigned disks); /* a line of the plan, if that is so */
 void install_finish(struct setup *s);
 void install_say_without_systemd(const struct setup *s);
 

@@ -123,3 +123,23 @@ Test(plan, votes_are_odd_spread_over_sites_and_move_only_for_that)
 	cr_assert_str_eq(chosen("aV bV cV dV eV f"), "VVVVV-");
 	cr_assert_str_eq(chosen("aV bV cV dV eVG"), "VVV--");
 }
+
+Test(disk_plan, a_rooms_second_disk_gives_effect_to_four_copies)
+{
+	struct cluster_status status = {0};
+
+	for (unsigned i = 0; i < 3; i++)
+		LIST_NEW(ctl_arena(), &status.servers, .kind = SERVER_CORE, .state = SERVER_UP,
+		         .site = i < 2 ? "a" : "b");
+	LIST_NEW(ctl_arena(), &status.servers, .kind = SERVER_HINT, .state = SERVER_UP, .site = "c");
+	cr_assert_not(install_begins_four_copies(&status, "b", 1));
+	status.policy.copies = 4;
+	cr_assert(install_begins_four_copies(&status, "b", 1));
+	cr_assert_not(install_begins_four_copies(&status, "a", 1));
+	cr_assert_not(install_begins_four_copies(&status, "c", 2));
+	status.servers.at[2]->state = SERVER_DRAINING;
+	cr_assert_not(install_begins_four_copies(&status, "b", 1));
+	cr_assert(install_begins_four_copies(&status, "c", 2));
+	status.copies = 4;
+	cr_assert_not(install_begins_four_copies(&status, "b", 2));
+}
