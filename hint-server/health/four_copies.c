@@ -103,7 +103,6 @@ static bool lags_in(struct hint *h, uint64_t ino, const struct catalog_layout *f
 static bool is_exposed(struct hint *h, const struct catalog_inode *i, uint16_t site)
 {
 	struct catalog_layout file;
-	bool both_in_all = true;
 
 	if (!catalog_layout(h->catalog, i, &file) || !slots_are_four(file.site))
 		return false;
@@ -113,12 +112,10 @@ static bool is_exposed(struct hint *h, const struct catalog_inode *i, uint16_t s
 		return true;
 	if (!i->holder)
 		return lags_in(h, i->fields.ino, &file, site);
-	FOR_EACH_SLOT_SET(quorum, file.quorums) {
-		if (slots_count(quorum) == 1)
+	FOR_EACH_SLOT_SET(quorum, file.quorums)
+		if ((quorum & here) != here)
 			return true;
-		both_in_all &= (quorum & here) == here;
-	}
-	return i->holder ? !both_in_all : lags_in(h, i->fields.ino, &file, site);
+	return false;
 }
 
 /* Only files that are held or await repair can be exposed. False: there are too many to look at. */
