@@ -416,6 +416,7 @@ TESTS = [
                  words="qemu")),
     *script("faults/four_copies.py",
             quick("four_copies", 20, "P1", words="short", megabytes=400),
+            soak("four-exposed", "four copies in two rooms: alerts and advice after two failures", words="exposed"),
             *(soak(f"four-{part}", f"four copies in two rooms: {what}", words=part, needs="tun bird", alone=part == "reboots")
               for part, what in (("reboots", "each machine reboots, and no flush takes a second"),
                                  ("wiped", "a room dies, and the disks of the other are wiped in turn"),

@@ -4,6 +4,7 @@
 usage: four_copies.py BINDIR DIRECTORY PART
 
 PART:  short       without distance: a machine is away under --alone wait; a room dies, and then a disk of the other
+       exposed     without distance: a room dies with a writer, and a disk of the other before the recovery; alerts and advice
        reboots     each machine in turn, under both policies: no flush takes a second, and no file is written alone
        wiped       a room dies, and both disks of the other are wiped in turn; with a project and local durability
        vote        a room dies, and then the machine with the other one's vote, which returns
@@ -16,6 +17,7 @@ PART:  short       without distance: a machine is away under --alone wait; a roo
 import os
 import re
 import signal
+import subprocess
 import sys
 import time
 
@@ -25,6 +27,8 @@ from lab.faults.rescuing import Rescue, make_targets, wait_for_images
 from lab.faults.restoring import append, says
 from lab.faults.stretched import (GUEST_PAGES, OPTIONS, Load, add_spare, machine, name_machines, show, start_blank, two_rooms,
                                   wait_says, wait_second_failure_is_survived, wipe)
+from lab.monitoring.alerting import firing
+from lab.monitoring.watching import need, serve_http
 from lab.operations.draining import state
 from lab.posix.posix_calls import expect
 from lab.snapshots.images import MIB, PAGE, in_snapshot, same
@@ -85,6 +89,43 @@ def short(cluster):
     wipe(cluster.of("core", cluster.sites[1])[1])
     load.goes_on()
     load.compare()
+
+
+def fires_while_exposed(cluster, *wanted):
+    wait_for(f"the alerts {wanted} while files are exposed",
+             lambda: cluster.status()["files"].get("exposed") and {alert[:2] for alert in firing(cluster)} >= set(wanted), 60, 1)
+
+
+def exposed(cluster):
+    name_machines(cluster)
+    serve_http(cluster)
+    for hint in cluster.of("hint"):
+        hint.options["recover_after"] = "600s"
+    load, (first, second) = start_with_four(cluster), cluster.sites
+    path, (left, lost), (writer,) = f"/{first}", cluster.of("core", second), cluster.of("access", first)
+    load.kill([writer])
+    wait_says(cluster, "recovers it", "why", path)
+    load.kill([s for s in cluster.of(site=first) if s is not writer])
+    fires_while_exposed(cluster, ("DistcloudDegraded", "no-second-site"))
+    wipe(lost)
+    fires_while_exposed(cluster, ("DistcloudDegraded", "no-second-site"), ("DistcloudSingleCopy", None))
+    step("alerts fire while files are exposed")
+
+    def advises_consent(condition):
+        wait_says(cluster, f"core server {lost.id}: {condition}", "file", "recover", path)
+        says(cluster.distcloud("file", "recover", path, well=(1,)), f"core server {left.id}: whole", "--accept-loss")
+
+    advises_consent("out of reach")
+    why = cluster.distcloud("why", path, well=(1,))
+    guard.expect(f"why promises no recovery: {why}", "--accept-loss" in why and "recovers it" not in why)
+    start_blank(lost)
+    advises_consent("new disk")
+    reader = subprocess.Popen(["cat", cluster.mount(second) + path], stdout=subprocess.DEVNULL)
+    wait_says(cluster, "has been waiting for it", "why", path)
+    says(cluster.distcloud("why", path, well=(1,)), "file recover")
+    cluster.distcloud("file", "recover", "--accept-loss", path)
+    wait_for("the file to be read", lambda: reader.poll() == 0, 60)
+    load.stop_guests()
 
 
 def reboots(cluster):
@@ -298,6 +339,7 @@ def third_site(cluster):
     load.compare()
 
 
+NEARBY = {"short": short, "exposed": exposed}
 PARTS = {"reboots": reboots, "wiped": wiped, "vote": vote, "restore": restore, "rescue": rescue, "refused": refused,
          "third-site": third_site}
 
@@ -309,6 +351,8 @@ def test(bindir, root):
 
 
 if __name__ == "__main__":
-    if sys.argv[3] == "short":      # with a witness, the first file would wait 10 s for a third site's disks
-        sys.exit(main_guard(short, Cluster(*sys.argv[1:3], sites=2, hints=(1, 2), options=OPTIONS)))
+    if sys.argv[3] == "exposed":
+        need("promtool")
+    if sys.argv[3] in NEARBY:       # with a witness, the first file would wait 10 s for a third site's disks
+        sys.exit(main_guard(NEARBY[sys.argv[3]], Cluster(*sys.argv[1:3], sites=2, hints=(1, 2), options=OPTIONS)))
     sys.exit(guard.main(test))

@@ -14,7 +14,7 @@ HOST = os.uname().nodename
 def firing(cluster):
     """{(alert, code, culprit)}"""
     series = []
-    for hint in cluster.of("hint"):
+    for hint in (hint for hint in cluster.of("hint") if hint.running()):
         for line in request(host(hint), "/metrics")[1].splitlines():
             name, _, value = line.rpartition(" ")
             if line[0] != "#" and "_bucket{" not in name:
