@@ -159,6 +159,10 @@ TESTS = [
     *script("operations/real_networks.py", full("real_networks", 35), needs="tun"),
     *script("operations/projects.py", quick("projects", 15, "P11", megabytes=900)),
     *script("operations/admin.py", full("admin", 40)),
+    *script("operations/fenced.py", quick("fenced", 15, "fenced", megabytes=400)),
+    *script("operations/audit.py", quick("audit", 10, "audit", megabytes=400)),
+    *script("operations/audit_how_to.py", soak("audit-how-to", "the audit log's how-to, with journald and rsyslog"),
+            needs="rsyslogd journalctl"),
     *script("operations/add_site.py", full("add_site", 25)),
     *script("operations/small.py",
             *(full(f"small_{part}", 30, words=part)
