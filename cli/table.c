@@ -40,6 +40,9 @@
 	ROW(nbd_uri, TASK_NBD) \
 	ROW(nbd_xml, TASK_NBD) \
 	ROW(nbd_migrate, TASK_NBD) \
+	ROW(ha_corosync_conf, TASK_HA) \
+	ROW(ha_protect, TASK_HA) \
+	ROW(ha_unprotect, TASK_HA) \
 	ROW(site_list, TASK_DAILY) \
 	ROW(site_add, TASK_SERVERS) \
 	ROW(site_formatted, TASK_SERVERS) \
@@ -133,6 +136,7 @@ const char *const task_title[TASKS] = {
 	[TASK_PROJECTS] = "projects",
 	[TASK_DURABILITY] = "local durability",
 	[TASK_NBD] = "disks by NBD",
+	[TASK_HA] = "high availability of libvirt guests",
 	[TASK_SERVERS] = "sites, servers and votes",
 	[TASK_POLICY] = "cluster-wide settings, and quorum",
 	[TASK_TLS] = "TLS",

@@ -54,6 +54,7 @@ set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "librrd8t64 | librrd8, libjs-dygraphs")
 # The drills' own networks and workloads need more than the servers do.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "python3, iproute2, iputils-ping, procps, bird2, e2fsprogs, openssh-client, prometheus")
 string(APPEND CPACK_DEBIAN_PACKAGE_SUGGESTS ", default-mta | mail-transport-agent, curl") # for notifications
+string(APPEND CPACK_DEBIAN_PACKAGE_SUGGESTS ", pacemaker, pacemaker-cli-utils") # for distcloud ha
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/postinst ${CMAKE_CURRENT_SOURCE_DIR}/prerm
 	${CMAKE_CURRENT_BINARY_DIR}/postrm ${CMAKE_CURRENT_BINARY_DIR}/conffiles)
