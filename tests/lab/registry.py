@@ -657,6 +657,11 @@ TESTS = [
     *script("nfs/nfs_session.py", full("nfs_session", 10)),
 
     *script("vm/lost_host.py", full("lost_host", 50), needs="qemu-system-x86_64"),
+    *script("pacemaker/agents.py", quick("pacemaker_agents", 25, "pacemaker"), needs="loop qemu-io"),
+    *script("pacemaker/failover.py",
+            soak("pacemaker", "Pacemaker restarts the libvirt guests of a lost site, and none after smaller faults",
+                 alone=True),
+            needs="loop tun qemu-system-x86_64", lock="package"),
     *script("nbd/nbd_libvirt.py",
             soak("nbd-libvirt",
                  "a guest on NBD under a recent libvirt is started twice, migrates, and outlives 100 kills of its access "

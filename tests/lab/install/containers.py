@@ -75,7 +75,7 @@ class Container(Host):
 
     def argv(self, command):
         return ["nsenter", "-t", self.init(), "--mount", "--uts", "--pid", "--net", "--ipc", "--root", "env", "-i", "HOME=/root",
-                "PATH=/usr/sbin:/usr/bin", "sh", "-euc", f"cd; {command}"]
+                "PATH=/usr/local/sbin:/usr/sbin:/usr/bin", "sh", "-euc", f"cd; {command}"]
 
     def wait_off(self, code):
         expect(self.process.wait(600) == code, f"{self.name} has ended with {self.process.returncode}")

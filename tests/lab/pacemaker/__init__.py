@@ -1,0 +1,1 @@
+"""Guests that Pacemaker restarts in another site."""
