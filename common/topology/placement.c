@@ -231,8 +231,8 @@ static const struct map_server *next_best(const struct map *m, const struct choi
 	uint64_t others, least;
 	const struct map_server *first = favourite(m, c, &others), *best = first;
 
-	if (!first)
-		return NULL;
+	if (!first || others == UINT64_MAX) /* it has no rival */
+		return first;
 	least = cost(first->id, first->weight, c->file, c->block);
 	for (const struct map_server *s = m->server; others <= least && s < m->server + m->servers; s++) {
 		uint64_t its;

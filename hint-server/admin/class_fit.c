@@ -13,6 +13,8 @@
 #define SAMPLES_LEAST 64
 #define SAMPLES_OF_ALL 32768
 #define DEVIATIONS 4
+#define SAMPLES_FOR_COPIES 256
+#define BLOCKS_OF_FILE 8 /* to choose a file's sites takes longest, and the leader's loop waits */
 
 /* Projects that both maps place alike. */
 struct kind {
@@ -51,16 +53,9 @@ static void add_project(struct forecast *f, project_t project, uint64_t bytes)
 	f->kind[k].bytes += (double)bytes;
 }
 
-static void place_sample(struct forecast *f, file_id_t file, double bytes)
+static void count_block(struct forecast *f, const server_id_t now[SLOTS], const server_id_t then[SLOTS],
+                        double bytes)
 {
-	uint16_t sites[SLOTS], later[SLOTS];
-	server_id_t now[SLOTS], then[SLOTS];
-
-	if (map_choose_sites(f->now, file, 0, sites) < 0 || map_place(f->now, sites, file, 0, now) < 0)
-		return;
-	map_fit_sites(f->then, file, sites, later);
-	if (map_place(f->then, later, file, 0, then) < 0)
-		return;
 	for (unsigned k = 0; k < SLOTS; k++) {
 		const struct map_server *stays = map_find_server(f->then, now[k]);
 		const struct map_server *gets = map_find_server(f->then, then[k]);
@@ -76,12 +71,27 @@ static void place_sample(struct forecast *f, file_id_t file, double bytes)
 	}
 }
 
-static void place_kind(struct forecast *f, const struct kind *k, double bytes)
+static void place_file(struct forecast *f, file_id_t file, double bytes)
 {
-	const unsigned n = MAX(MIN(SAMPLES_OF_ALL / f->kinds, (unsigned)SAMPLES), (unsigned)SAMPLES_LEAST);
+	uint16_t sites[SLOTS], later[SLOTS];
+	server_id_t now[SLOTS], then[SLOTS];
 
-	for (unsigned i = 1; i <= n && bytes > 0; i++)
-		place_sample(f, project_file(k->now.project, FILE_ROOT + i), bytes / n);
+	if (map_choose_sites(f->now, file, 0, sites) < 0)
+		return;
+	map_fit_sites(f->then, file, sites, later);
+	for (uint64_t block = 0; block < BLOCKS_OF_FILE; block++)
+		if (map_place(f->now, sites, file, block, now) == 0 &&
+		    map_place(f->then, later, file, block, then) == 0)
+			count_block(f, now, then, bytes / BLOCKS_OF_FILE);
+}
+
+static void place_kind(struct forecast *f, const struct kind *k, double bytes, unsigned samples)
+{
+	const unsigned files =
+		MAX(MIN(SAMPLES_OF_ALL / f->kinds, samples), (unsigned)SAMPLES_LEAST) / BLOCKS_OF_FILE;
+
+	for (unsigned i = 1; i <= files && bytes > 0; i++)
+		place_file(f, project_file(k->now.project, FILE_ROOT + i), bytes / files);
 }
 
 /* The catalog counts the bytes of projects only. Whatever else the disks have belongs to the other files. */
@@ -96,14 +106,14 @@ static void place_all(struct forecast *f)
 		catalog_usage(f->h->catalog, p.number, &u);
 		add_project(f, p.number, u.pages * PAGE_BYTES);
 	}
-	place_kind(f, &f->kind[0], 1);
+	place_kind(f, &f->kind[0], 1, SAMPLES_FOR_COPIES);
 	copies_heard = MAX(f->heard, 1.0);
 	memset(f->disk, 0, f->then->servers * sizeof(*f->disk));
 	f->heard = f->moves = 0;
 	for (unsigned k = 1; k < f->kinds; k++)
-		place_kind(f, &f->kind[k], f->kind[k].bytes);
+		place_kind(f, &f->kind[k], f->kind[k].bytes, SAMPLES);
 	rest = (double)fit_all_data(f->h) - f->heard;
-	place_kind(f, &f->kind[0], MAX(rest / copies_heard, f->kind[0].bytes));
+	place_kind(f, &f->kind[0], MAX(rest / copies_heard, f->kind[0].bytes), SAMPLES);
 }
 
 /* The most replicas that moves leave on it. A disk that has not registered has `new_total` bytes. */
