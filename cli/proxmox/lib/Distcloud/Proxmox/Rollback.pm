@@ -17,7 +17,7 @@ use List::Util qw(any sum0 uniq);
 
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Homes;
-use Distcloud::Proxmox::System qw(distcloud mount_of qemu_img space);
+use Distcloud::Proxmox::System qw(distcloud distcloud_report mount_of qemu_img space);
 
 my $HOW_TO_REPEAT = 'unlock the guest with qm unlock or pct unlock, and roll back again';
 
@@ -37,6 +37,12 @@ sub _try ($disk, $snapshot, $kind) {
     return (any { $_->{name} eq $snapshot } @$inside) ? 0 : die "$disk has no snapshot '$snapshot'\n";
 }
 
+# The datastore's top tells the space of the default class of disks.
+sub _in_default_class ($mount, @disks) {
+    my %class = map { $_->{name} => $_->{class} } distcloud_report('project', 'list')->@*;
+    return grep { ($class{ (m{\A\Q$mount\E/([^/]+)})[0] } // 'default') eq 'default' } @disks;
+}
+
 # The disks share the space of their datastore, and of their project, which is a directory at its top.
 sub _check_space (%bytes) {
     my %sharing;
@@ -46,6 +52,8 @@ sub _check_space (%bytes) {
     }
     for my $place (sort keys %sharing) {
         my ($needed, $free) = (sum0(@bytes{ $sharing{$place}->@* }), (space($place))[1]);
+        $needed = sum0(@bytes{ _in_default_class($place, $sharing{$place}->@*) })
+            if $needed > $free && $place eq mount_of($place)->{path};
         die sprintf("the rollback of the guest's disks needs %.1f MiB, and %.1f MiB are free in %s;",
             $needed / 2**20, $free / 2**20, $place)
             . " delete snapshots or files and run distcloud trash purge, or raise the quota\n"
