@@ -6,7 +6,7 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 usage: how_to.py BINDIR DIRECTORY PAGE
 
 PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, speed-up-commits, set-up-two-rooms,
-      use-a-large-host, roll-a-guest-back, which goes on with clone-a-template, or bring-guests-in, which goes on with back-up-a-guest
+      use-a-large-host, use-disk-classes, roll-a-guest-back, which goes on with clone-a-template, or bring-guests-in, which goes on with back-up-a-guest
 """
 
 import os
@@ -16,6 +16,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.classes.page import use_disk_classes
 from lab.install import cities as world
 from lab.install.administering import state, stop
 from lab.install.bootstrapped import FOURTH, SITES, lose
@@ -291,7 +292,7 @@ def set_up_two_rooms(reader):
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
                "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore,
-               "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up,
+               "roll-a-guest-back": roll_back_and_clone, "bring-guests-in": bring_in_and_back_up, "use-disk-classes": use_disk_classes,
                "speed-up-commits": speed_up_commits, "use-a-large-host": use_a_large_host, "set-up-two-rooms": set_up_two_rooms}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)

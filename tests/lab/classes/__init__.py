@@ -1,0 +1,1 @@
+"""Classes of disks, and guests with disks in two of them."""
