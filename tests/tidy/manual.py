@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The manual can be found and read: its index links to every page, every picture is shown, each page that a message,
-an alert or a manual page names exists, and table cells hold phrases. guides.py checks links and anchors.
+an alert or a manual page names exists, table cells hold phrases, and the whole keeps to its budget of words.
+guides.py checks links and anchors.
 
 usage: manual.py ROOT
 """
@@ -15,6 +16,7 @@ from guides import LINK, read
 INDEX = "docs/README.md"
 PARTS = ("tutorial", "how-to", "reference", "internals")
 CELL_WORDS = 20
+MANUAL_WORDS = 84000    # as wc counts them
 PAGE = re.compile(r"(?<![\w/.*{}-])[\w/.-]*\w\.md\b")
 INSTALLED = "/usr/share/doc/distcloud/"
 WRITE_REPORTS = ("bench/distance",)     # in Markdown, which are no pages
@@ -70,7 +72,10 @@ def main():
             found += missing_pages(path, text, files)
         if path.endswith(".md") and (path.startswith("docs/") or path == "README.md"):
             found += long_cells(path, text)
-    print("\n".join(found) or f"{sum(path.startswith('docs/') for path in texts)} files")
+    words = sum(len(text.split()) for path, text in texts.items() if path.startswith("docs/") and path.endswith(".md"))
+    if words > MANUAL_WORDS:
+        found.append(f"docs/ has {words} words, of at most {MANUAL_WORDS}: leave out what nobody looks up")
+    print("\n".join(found) or f"{sum(path.startswith('docs/') for path in texts)} files, {words} words")
     return 1 if found else 0
 
 

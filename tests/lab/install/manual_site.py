@@ -39,6 +39,7 @@ TERMS = {
     "stretched cluster": "how-to/set-up-two-rooms",
     "quorum": "how-to/change-the-votes",
     "failover": "how-to/site-is-gone",
+    "high availability": "how-to/high-availability",
     "dashboard": "how-to/serve-the-page",
     "usable capacity": "reference/planning",
     "replace an OSD": "how-to/replace-a-disk",
