@@ -12,24 +12,21 @@ import itertools
 import json
 import os
 import random
-import shutil
-import subprocess
 import sys
 import threading
 import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab import folders
 from lab.nbd import nbd_lab as lab
+from lab.nbd.nbd_hypervisors import prepare, start_cluster, start_hosts
 from lab.nbd.nbd_lab import MIB, expect, expect_in
 from lab.restart import successors
-from lab.vm import backports, hypervisor, libvirt_guest
-from lab.vm.hypervisor import DATASTORE, Hypervisor
+from lab.vm import hypervisor, libvirt_guest
+from lab.vm.hypervisor import DATASTORE
 import guest_image
 from cluster import main_guard, run, wait_for
 
 KILLS = int(os.environ.get("KILLS", "100"))
-SOCKETS = "/run/distcloud-nbd"
 PAGE, DATA_BYTES = 4096, 1024 * MIB
 DOMAIN = """<domain type='qemu'><name>vm</name><memory unit='MiB'>192</memory><vcpu>1</vcpu>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><on_reboot>destroy</on_reboot>
@@ -38,38 +35,6 @@ DOMAIN = """<domain type='qemu'><name>vm</name><memory unit='MiB'>192</memory><v
 # Write N goes to page N, and nothing flushes it.
 LOOP = ("n=0; while [ ! -e /tmp/stop ]; do n=$((n+1)); echo $n | dd of=/dev/vdb bs=4k seek=$n conv=notrunc,sync oflag=direct "
         "2>/dev/null && echo w $n || echo e $n; done && echo stopped &")
-
-
-def prepare(cluster):
-    libvirt_guest.kernel(cluster.root)
-    backports.fetch(cluster.root)
-
-
-def start_cluster(cluster):
-    """Each access server has the default directory, as on a machine of its own. Its hypervisor finds that in /var."""
-    run(["mount", "--make-rshared", "/"])
-    run(["mount", "-t", "tmpfs", "-o", "mode=755", "--make-private", "run", "/run"])
-    os.mkdir(SOCKETS)
-    for name, server in zip(libvirt_guest.HOSTS, cluster.of("access")):
-        own = f"{cluster.root}/{name}/var/nbd"
-        os.makedirs(own)
-        server.options.update(nbd="yes", nbd_group=hypervisor.USER_ID)
-        server.popen = lambda argv, own=own, **kw: subprocess.Popen(
-            ["unshare", "-m", "--propagation", "unchanged", "sh", "-c", f'mount --bind "$0" {SOCKETS} && exec "$@"', own, *argv],
-            start_new_session=True, **kw)
-    cluster.start()
-
-
-def start_hosts(cluster):
-    ours = f"{cluster.root}/usr"
-    os.makedirs(f"{ours}/sbin")
-    for program in f"{cluster.bindir}/distcloud", f"{folders.SOURCE}/access-server/nbd/distcloud-libvirt-hook":
-        shutil.copy(program, f"{ours}/sbin")
-    first = backports.mounts(backports.fetch(cluster.root), ours)
-    last = (f"mkdir -p {SOCKETS} /etc/libvirt/hooks/qemu.d; mount --bind /var/nbd {SOCKETS}\n"
-            "cp /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud")
-    return [Hypervisor(name, libvirt_guest.HOSTS, cluster.root, cluster.mount(site), first=first, last=last)
-            for name, site in zip(libvirt_guest.HOSTS, cluster.sites)]
 
 
 def boot(guest, hosts, server, raw):

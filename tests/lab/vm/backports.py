@@ -7,7 +7,7 @@ import shutil
 
 from cluster import run
 
-PACKAGES = ("libvirt-daemon", "libvirt-daemon-driver-qemu", "libvirt-clients", "qemu-system-x86", "qemu-utils")
+PACKAGES = ("libvirt-daemon", "libvirt-daemon-driver-qemu", "libvirt-daemon-driver-secret", "libvirt-clients", "qemu-system-x86", "qemu-utils")
 
 
 def fetch(root):
