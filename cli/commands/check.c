@@ -1,5 +1,6 @@
 /* check: what a configuration says, and what is wrong with it, without starting anything. */
 #include "cli/commands/commands.h"
+#include "cli/host/encryption.h"
 #include "cli/host/hardware.h"
 #include "cli/host/system.h"
 #include "cli/network/network.h"
@@ -190,6 +191,21 @@ static void check_page(struct report *r, const struct config *c, const char *pat
 		report_say(r, REPORT_NOTICE, "%s: the page " CONFIG_ANY_NAME, path);
 }
 
+static void check_disks(struct report *r, const struct config *servers, unsigned n)
+{
+	struct encryption_survey survey = {0};
+	struct text_list notices;
+
+	if (n == 0)
+		return;
+	hardware_check(servers, n, r);
+	for (unsigned i = 0; i < n; i++)
+		encryption_add_server(&survey, &servers[i]);
+	notices = encryption_notices(&survey);
+	FOR_EACH_IN(notice, &notices)
+		report_say(r, REPORT_NOTICE, "%s", notice);
+}
+
 /* Checks each server as its program will read it, from its own file if there is one. */
 static void check_machine(struct report *r, const struct config *machine, const char *path)
 {
@@ -218,7 +234,7 @@ static void check_machine(struct report *r, const struct config *machine, const 
 		n++;
 	}
 	if (for_this)
-		hardware_check(all, n, r);
+		check_disks(r, all, n);
 	/* No mistake if the file is for another machine, or the network is not up yet. */
 	if (r->worst != REPORT_ERROR && !for_this)
 		report_say(r, REPORT_NOTICE, "%s: this machine does not have the address %s: is [machine] that "
@@ -244,7 +260,7 @@ enum ctl_exit ctl_check(const char *path, bool json)
 		check_mount(&r, &c, path);
 		check_directory(&r, &c, path);
 		if (c.servers == 0)
-			hardware_check(&c, 1, &r);
+			check_disks(&r, &c, 1);
 	}
 	check_votes(&r, &c);
 	say_doubts(&r, &c);

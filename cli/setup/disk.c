@@ -4,6 +4,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "cli/rpc/machines.h"
+#include "cli/host/encryption.h"
 #include "cli/host/ownership.h"
 #include "cli/setup/edit.h"
 
@@ -182,12 +183,33 @@ static const char *place_of_data(const struct config *server)
 	return server->data_directory[0] ? server->data_directory : server->directory;
 }
 
+/* Judges the machine as it will be: with `d`, and without the disk that goes. The disk of a server that is down
+ * may hang, and is left out. */
+static void warn_of_encryption(const struct disk_work *w, const struct disk *d)
+{
+	struct encryption_survey survey = {0};
+	struct text_list notices;
+
+	encryption_add_server(&survey, &d->server);
+	for (unsigned i = 0; i < w->s->config.servers; i++) {
+		const struct config *other = setup_server(w->s, i);
+
+		if (other && other->id != d->server.id && other->id != w->old.server.id &&
+		    server_runs(status_find(w->status, other->id)))
+			encryption_add_server(&survey, other);
+	}
+	notices = encryption_notices(&survey);
+	FOR_EACH_IN(notice, &notices)
+		setup_say(w->s, "warning: %s", notice);
+}
+
 /* An SSD is meant to be shared. */
 void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
 {
 	const struct setup *s = w->s;
 	const char *dir = d->server.directory, *data = place_of_data(&d->server);
 
+	warn_of_encryption(w, d);
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *other = s->config.here[i].kind == SERVER_CORE ? setup_server(s, i) : NULL;
 
