@@ -13,6 +13,7 @@ const SYNONYMS = {
   blocklist: "fence", stonith: "fence", ha: "failover", decommission: "remove", undelete: "trash",
   email: "mail", snap: "snapshot", rollback: "roll", mirror: "asynchronous", inconsistent: "bad scrub",
   unfound: "lost", replica: "copy", ram: "memory", rm: "remove delete", ls: "list",
+  dmcrypt: "luks", ec: "erasure", blacklist: "fence", auth: "authentication",
 };
 const SYNONYM_WEIGHT = 0.7;
 const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1};
