@@ -9,7 +9,11 @@ has_given_up() {
 
 noes=0
 while sleep 1; do
-	if distcloud quorate >/dev/null; then noes=0; else noes=$((noes + 1)); fi
+	distcloud quorate >/dev/null
+	case $? in # Anything else is no answer: a slip in the configuration must not kill guests.
+	0) noes=0 ;;
+	1) noes=$((noes + 1)) ;;
+	esac
 	if ! timeout 5 attrd_updater --name distcloud --update $((noes >= 5)) 2>/dev/null && has_given_up; then
 		echo "starting corosync and Pacemaker again"
 		systemctl --no-block --job-mode=fail start corosync pacemaker

@@ -101,7 +101,7 @@ static uint64_t nodes_in_site(const struct corosync_node_list *nodes, const stru
 }
 
 /* A site's sum is the least common multiple of the sites' sizes. */
-static void give_votes(struct corosync_node_list *nodes)
+static bool give_votes(struct corosync_node_list *nodes)
 {
 	uint64_t of_site = 1, total = 0;
 
@@ -116,11 +116,12 @@ static void give_votes(struct corosync_node_list *nodes)
 		total += node->votes;
 	}
 	if (total != 2 * of_site && nodes->n > 2)
-		return;
-	FOR_EACH_IN(node, nodes)
-		node->votes = 1; /* as a QDevice expects */
+		return true;
+	if (total != nodes->n) /* a QDevice expects one vote of each */
+		return fail("two sites need the same number of hypervisors: name as many in each");
 	ctl_warn("with two sites or two hypervisors, corosync needs a QDevice to outlive the loss of one: "
 	         "take the section quorum from how-to/cluster-manager.md");
+	return true;
 }
 
 static enum ctl_exit run(struct ctl *c, const char *first UNUSED)
@@ -130,9 +131,8 @@ static enum ctl_exit run(struct ctl *c, const char *first UNUSED)
 	const struct machine_list all = machines_of(status, certs);
 	struct corosync_conf conf = {.text = settings};
 
-	if (!certs || !choose_nodes(c, &all, &conf.nodes))
+	if (!certs || !choose_nodes(c, &all, &conf.nodes) || !give_votes(&conf.nodes))
 		return CTL_FAILED;
-	give_votes(&conf.nodes);
 	FOR_EACH_IN(node, &conf.nodes)
 		conf.text = arena_printf(ctl_arena(),
 		                         "%s    node {\n        name: %s\n        nodeid: %" PRIu32 "\n"

@@ -40,10 +40,11 @@ def votes(host):
     def of(said):
         return " ".join(map("=".join, sorted(re.findall(r" name: (\S+).*?quorum_votes: (\d+)", said, re.S))))
     for names, wanted, qdevice in (("", "st1=1 st2=2 st3=2 st4=1", False), ("st1 st2 st3", "st1=1 st2=1 st3=1", False),
-                                   ("st1 st2 st4", "st1=1 st2=1 st4=1", True)):
+                                   ("st1 st2", "st1=1 st2=1", True)):
         said = host.run(f"distcloud ha corosync-conf {names}")
         expect(of(said) == wanted and ("QDevice" in said) == qdevice, f"the votes are not {wanted}:\n{said}")
-    for names, why in (("st1 st9", "no machine is called st9"), ("st1 st1", "named twice"), ("st1", "needs 2 to 32")):
+    for names, why in (("st1 st9", "no machine is called st9"), ("st1 st1", "named twice"), ("st1", "needs 2 to 32"),
+                       ("st1 st2 st4", "as many in each")):
         host.says(f"distcloud ha corosync-conf {names}", why, well=(2,))
 
 

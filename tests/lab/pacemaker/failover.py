@@ -88,6 +88,15 @@ def upgrade(ha):
                 ha.sites.healthy()
 
 
+def slips(ha):
+    host = ha.together()
+    with ha.restarts("the configuration has a slip, and a guest's definition has another disk"):
+        host.run("f=/etc/distcloud/distcloud.conf; cp $f good; echo 'slip = 1' >>$f; sleep 10; cat good >$f")
+        host.says("distcloud ha unprotect web; virsh dumpxml --inactive web >web.xml; sed s/disk0/disk1/ web.xml >other.xml; "
+                  "virsh define other.xml; distcloud ha protect web", "runs with other disks", well=(2,))
+        host.run("virsh define web.xml; distcloud ha protect web")
+
+
 def libvirt_hangs(ha):
     host = ha.together()
     with ha.restarts("a guest is paused by hand, and libvirtd hangs and restarts"):
@@ -158,7 +167,7 @@ def administration(ha):
 # Local durability comes last, since it may lose commits.
 EVENTS = {event.__name__: event for event in (
     site_dies, site_is_cut_off, one_link, loss, short_cut, corosync_dies, idle_host_is_fenced, upgrade, libvirt_hangs,
-    all_links, disk_is_lost, reboot, administration, local_durability)}
+    slips, all_links, disk_is_lost, reboot, administration, local_durability)}
 
 
 def test(sites):
