@@ -288,7 +288,8 @@
 	  "end the programs that have it (lsof +L1)") \
 	X(STALL_UNCLEAN, "stall-unclean", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: its writer has failed, and it waits for recovery", \
-	  "see distcloud why PATH; opening it recovers it now, but can fence a guest that is only cut off") \
+	  "see distcloud why PATH; if enough replicas are in reach, opening it recovers it now, but can " \
+	  "fence a guest that is only cut off") \
 	X(STALL_UNTAKEN, "stall-untaken", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: no access server copies it", \
 	  "start an access server, or see distcloud why PATH and reload the one that holds it") \
@@ -300,7 +301,8 @@
 	  "wait for the resync; if the number does not fall, fix the other problems") \
 	X(FILES_UNCLEAN, "files-unclean", ERROR, DATA, \
 	  "{n} {file waits|files wait} for recovery", \
-	  "wait; opening them recovers them now, but can fence a guest that is only cut off") \
+	  "wait, or see distcloud why PATH; if enough replicas are in reach, opening them recovers them " \
+	  "now, but can fence a guest that is only cut off") \
 	X(DISK_REFILLING, "disk-refilling", ERROR, DATA, \
 	  "the files of a new disk are being looked up", \
 	  "wait") \
