@@ -180,6 +180,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(kept_nfs_even SECONDS 1 --even --nfs --kept ${kept_nfs} --jobs 1)
 		sim_test(kept_two QUICK SECONDS 5 --sites 2 --kept ${kept_two} --jobs 1)
 		sim_test(kept_nfs QUICK SECONDS 1 --nfs --kept ${kept_nfs} --jobs 1)
+		sim_test(kept_rooms QUICK SECONDS 1 --rooms --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_rooms.txt --jobs 1)
 		sim_test(kept_local QUICK SECONDS 1 --scenario local --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_local.txt --jobs 1)
 		sim_test(kept_restore QUICK SECONDS 1 --scenario restore-snapshots
 		         --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_restore.txt --jobs 1)

@@ -99,13 +99,14 @@ void usage_record_freed(struct record *r)
 }
 
 /* A block may have thousands of records, and each is acknowledged. They are walked only if one makes a hole,
- * or may retain pages. */
+ * or may retain pages. A late reply can meet a block that was forgotten meanwhile: the file's count has its
+ * pages already. */
 void usage_reported(struct block *b, struct version at, uint32_t pages)
 {
 	struct block_unreported *u = &b->unreported;
 	uint32_t retaining = 0, before;
 
-	if (version_cmp(at, b->pages_at) <= 0)
+	if (!b->known || version_cmp(at, b->pages_at) <= 0)
 		return;
 	b->pages_at = at;
 	while (u->first && version_cmp(u->first->version, at) <= 0)

@@ -144,7 +144,7 @@ static void tell_pages(struct block *b, const struct msg_read_reply *r)
 
 	for (uint32_t i = 0; i < r->present.len; i++)
 		pages += (uint32_t)__builtin_popcount(r->present.p[i]);
-	if (b && b->known)
+	if (b)
 		usage_reported(b, r->version, pages);
 }
 
