@@ -16,7 +16,7 @@ from guides import LINK, read
 INDEX = "docs/README.md"
 PARTS = ("tutorial", "how-to", "reference", "internals")
 CELL_WORDS = 20
-MANUAL_WORDS = 84000    # as wc counts them
+MANUAL_WORDS = 78000    # as wc counts them
 PAGE = re.compile(r"(?<![\w/.*{}-])[\w/.-]*\w\.md\b")
 INSTALLED = "/usr/share/doc/distcloud/"
 WRITE_REPORTS = ("bench/distance",)     # in Markdown, which are no pages
