@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Follows docs/how-to/high-availability.md with corosync, Pacemaker, libvirt and two booted guests, one on the mount and one
-by NBD, in three sites at 50 ms. After each event every guest has one QEMU, all its commits, and the expected number of boots.
+"""Follows docs/how-to/high-availability.md with the package, corosync, Pacemaker, libvirt and two booted guests, one on the mount
+and one by NBD, in three sites at 50 ms. After each event every guest has one QEMU, all its commits, and the expected number of boots.
 
 usage: failover.py BINDIR DIRECTORY [EVENT...]      exit status 77: no systemd-nspawn or no debootstrap
 """
@@ -78,10 +78,9 @@ def idle_host_is_fenced(ha):
 
 
 def upgrade(ha):
-    with ha.restarts("all servers get new programs (H12)"):
+    with ha.restarts("the package is installed again, and all servers restart (H12)"):
         for host in ha.sites.hosts:
-            host.run("cd /usr/local/sbin; for p in distcloud distcloud-hint distcloud-core distcloud-access; do "
-                     "cp $p new; mv new $p; done")
+            ha.sites.install(host)
         for step in ("restart distcloud@hint", "restart distcloud@core", "reload distcloud@access"):
             for host in ha.sites.hosts:
                 host.run(f"systemctl {step}")
@@ -180,4 +179,4 @@ def test(sites):
 
 
 if __name__ == "__main__":
-    sys.exit(hypervisors.main(test))
+    sys.exit(hypervisors.main(test, hypervisors.PackagedHypervisors))

@@ -71,7 +71,7 @@ class Hypervisors(world.Cities):
 
     def install(self, host):
         run(["cmake", "--install", os.path.dirname(os.path.abspath(self.bindir))], env={**os.environ, "DESTDIR": host.root})
-        host.run("systemctl daemon-reload")
+        host.run(f"{AGENT_LINKS}; systemctl daemon-reload")
 
     def start(self):
         key = f"{self.directory}/lab"
@@ -84,8 +84,8 @@ class Hypervisors(world.Cities):
             shutil.copy(key, f"{host.root}/root/.ssh")
             shutil.copy(f"{key}.pub", f"{host.root}/root/.ssh/authorized_keys")
             verb = "bootstrap" if host is self.hosts[0] else f"join {self.hosts[0].invite()}"
-            host.run(f"{AGENT_LINKS}; distcloud {verb} --site {host.site} --libvirt --nbd libvirt-qemu; "
-                     "install -D /usr/local/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud; "
+            host.run(f"distcloud {verb} --site {host.site} --libvirt --nbd libvirt-qemu; "
+                     "install -D $(command -v distcloud-libvirt-hook) /etc/libvirt/hooks/qemu.d/distcloud; "
                      "systemctl restart libvirtd", seconds=300)
         self.healthy()
 
@@ -113,7 +113,20 @@ class Hypervisors(world.Cities):
             range(256)) for host in self.alive())
 
 
-def main(test):
+class PackagedHypervisors(Hypervisors):
+    """They have the Debian package, in place of `make install`."""
+
+    def prepare(self):
+        super().prepare()
+        self.package = os.path.join(folders.SOURCE, os.environ.get("PACKAGE") or run(
+            ["make", "-s", "-C", folders.SOURCE, "package", f"SUITE={os.environ.get('SUITE', '')}"]).split()[-1])
+
+    def install(self, host):
+        host.unpack(*os.path.split(self.package), "/root")
+        host.run(f"dpkg -i {os.path.basename(self.package)}")
+
+
+def main(test, kind=Hypervisors):
     missing = [name for name in ("systemd-nspawn", "debootstrap") if not shutil.which(name)]
     if missing:
         print(f"not installed: {', '.join(missing)}")
@@ -126,4 +139,4 @@ def main(test):
             host.end()
             run(["umount", "--recursive", host.root, f"{host.base}/data"])
         sites.wan.stop()
-    return world.main(within, Hypervisors.prepare, Hypervisors)
+    return world.main(within, kind.prepare, kind)
