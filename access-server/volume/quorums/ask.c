@@ -65,6 +65,9 @@ static void refused(struct file *f)
 		q->refused_since = now;
 	every = now < q->refused_since + REFUSED_FOR_LONG ? ASK_AGAIN : ASK_AGAIN_LATER;
 	q->not_before = (now / every + 1) * every;
+	/* The resync of a new disk may need a change too, and would find this one under way each time. */
+	if (f->blocks.disk_lost)
+		resync_schedule(f, 0);
 }
 
 static void answered(struct file *f, bool ok, uint32_t policy)

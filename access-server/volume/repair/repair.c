@@ -11,7 +11,7 @@
  *   differ than a CLOSE can except, some are copied first, and the server is proven again. So are blocks
  *   that only one replica has, if the server is blank: it must not help a recovery to do without that one.
  *
- * No server that is down or does not answer holds up the repair of another one, or a move.
+ * No server that is down, fenced or silent holds up the repair of another one, or a move.
  *
  * Only the holder of the exclusive lease does this, in its epoch, and it stops when it is recalled. */
 #include "access-server/volume/blocks/block_list.h"
@@ -341,13 +341,34 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	return true;
 }
 
-/* To one of the stale replicas in `mask`. */
-static bool copy_any(struct repair *r, uint64_t no, unsigned mask, enum priority priority)
+/* Those slots of `mask` whose servers are neither down nor have lately refused to serve. */
+static unsigned slots_well(struct file *f, uint64_t no, unsigned mask)
+{
+	server_id_t server[SLOTS];
+
+	if (!file_place(f, no, server))
+		return 0;
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (mask >> i & 1 && (!server[i] || peer_unwell(f->v, server[i])))
+			mask &= ~(1u << i);
+	return mask;
+}
+
+static bool copy_to_first(struct repair *r, uint64_t no, unsigned mask, enum priority priority)
 {
 	for (unsigned to = 0; to < SLOTS; to++)
 		if ((mask >> to & 1) && copy_one(r, no, to, priority))
 			return true;
 	return false;
+}
+
+/* To one of the stale replicas in `mask`. A block has one copy at a time, so a server that refuses comes
+ * last. Otherwise each attempt would fail there (trap R10). */
+static bool copy_any(struct repair *r, uint64_t no, unsigned mask, enum priority priority)
+{
+	const unsigned first = slots_count(mask) > 1 ? slots_well(r->f, no, mask) : mask;
+
+	return copy_to_first(r, no, first, priority) || copy_to_first(r, no, mask & ~first, priority);
 }
 
 static void copy_first(struct repair *r, uint64_t no)
@@ -455,6 +476,15 @@ static bool copy_exceptions_anew(struct repair *r)
 	return true;
 }
 
+/* The server cannot be proven now, so another one has its turn. */
+static void prove_later(struct repair *r)
+{
+	note_server(r->f, r->server);
+	r->turn++;
+	prove_end(r);
+	resync_schedule(r->f, LOOK_AGAIN);
+}
+
 static bool on_proven(struct rpc *rpc, const struct msg *m)
 {
 	struct repair *r = rpc->ctx;
@@ -481,10 +511,7 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	return true;
 
 out_again:
-	note_server(f, s);
-	r->turn++;
-	prove_end(r);
-	resync_schedule(f, LOOK_AGAIN);
+	prove_later(r);
 	return true;
 }
 
@@ -639,6 +666,11 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	struct repair *r = rpc->ctx;
 	struct file *f = r->f;
 
+	/* A verdict keeps a site fenced for long, and a flush may wait for another server (trap R10). */
+	if (m->seal_reply.status == STATUS_FENCED && f->blocks.unsynced_n > 1) {
+		prove_later(r);
+		return true;
+	}
 	if (m->seal_reply.status != STATUS_OK)
 		return false;
 	r->rpc = NULL;

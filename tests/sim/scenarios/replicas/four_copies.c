@@ -217,6 +217,36 @@ void scenario_alone_new_disk(struct cluster *c)
 	stage_end(c);
 }
 
+/* Flushes wait for a new disk in the room that is alone. The other room is back, but a verdict keeps it fenced,
+ * so its servers refuse every seal and copy. That must not hold up the new disk (trap R10). */
+void scenario_new_disk_fenced(struct cluster *c)
+{
+	struct client *cl = begin(c);
+
+	stage_distances(c, (nsec_t)(10 + c->shape.seed % 5 * 5) * NSEC_MSEC);
+	power(c, ROOM_2, false);
+	commit_for(cl, NARROWED_AFTER, PAUSE_MAX);
+	if (c->shape.seed % 2) /* after a recovery the other room has to be sealed; otherwise it gets copies */
+		stage_reboot(c, cluster_access_id(WITNESS), true);
+	cl = stage_client(c, 1);
+	stage_expect(c, stage_open(cl, 1) == 0, "a host in the room opens the file");
+	commit_for(cl, NARROWED_AFTER, STAGE_OP_MAX);
+	shapes_cut_link(c, 1, 2, true);
+	power(c, ROOM_2, true);
+	commit_for(cl, NARROWED_AFTER, PAUSE_MAX);
+	stage_expect(c, catalog_policy(stage_catalog(c)).verdict == 1, "the room wins the verdict");
+	shapes_cut_link(c, 1, 2, false);
+	commit_for(cl, NSEC_SEC, PAUSE_MAX);
+	/* With an even seed the file changes hands, so that a new lease finds both replicas stale. */
+	if (c->shape.seed % 2 == 0)
+		read_all(open_at_witness(c));
+	stage_replace_disk(c, cluster_core_id(1, 1));
+	stage_wait(c, c->shape.seed % 2 ? 0 : 300 * NSEC_MSEC);
+	commit_for(cl, NARROWED_AFTER, PAUSE_MAX);
+	read_all(cl);
+	stage_end(c);
+}
+
 void shape_four_large(struct shape *s)
 {
 	shape_four(s);
