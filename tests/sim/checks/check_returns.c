@@ -108,15 +108,20 @@ static bool is_user(const struct check_returns *r, server_id_t server, uint64_t 
 	return false;
 }
 
-void check_returns_submitted(const struct client *cl)
+void check_returns_uses(const struct client *cl, uint64_t ino)
 {
 	struct check_returns *r = &cl->c->returns;
-	const bool passive = cl->req.flags & VOL_F_PASSIVE && cl->n->env.levels.cluster >= LEVEL_PASSIVE_STAT;
 
-	if (passive || !is_clients_file(&cl->c->hist, cl->req.ino) || is_user(r, cl->n->id, cl->req.ino))
+	if (!is_clients_file(&cl->c->hist, ino) || is_user(r, cl->n->id, ino))
 		return;
 	r->user = mem_resize(r->user, r->users + 1, sizeof(*r->user));
-	r->user[r->users++] = (struct file_user){cl->n->id, cl->req.ino};
+	r->user[r->users++] = (struct file_user){cl->n->id, ino};
+}
+
+void check_returns_submitted(const struct client *cl)
+{
+	if (!(cl->req.flags & VOL_F_PASSIVE) || cl->n->env.levels.cluster < LEVEL_PASSIVE_STAT)
+		check_returns_uses(cl, cl->req.ino);
 }
 
 /* A guest on NBD has a handle without a client's request. A restore or a bad page may need a recovery. */

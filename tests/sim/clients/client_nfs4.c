@@ -60,6 +60,7 @@ static bool claim_next(struct client *cl)
 	if (side->claims == FILES_MAX)
 		return false;
 	cl->claimed[side->claims] = true;
+	check_returns_uses(cl, cl->c->hist.file[side->claims].ino);
 	if (client_nfs4_file(cl)->claim & NFS_CLAIM_OPEN)
 		send_on_file(cl, &(const struct step)STEP(open, .owner = owner_of(cl),
 			.access = cl->read_only ? NFS4_SHARE_READ : NFS4_SHARE_READ | NFS4_SHARE_WRITE,
