@@ -91,4 +91,5 @@ def soak(name, what, *, words="", env="", needs="", alone=False):
 
 
 def soak_program(name, what, command):
-    return Test(name, "soak", command, computes=True, directory=name, what=what)
+    """Large pages save the simulator a fifth of its time."""
+    return Test(name, "soak", command, env="GLIBC_TUNABLES=glibc.malloc.hugetlb=1", computes=True, directory=name, what=what)

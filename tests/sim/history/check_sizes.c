@@ -8,6 +8,8 @@ struct check {
 	const struct history *h;
 	uint32_t *begun, *returned; /* per op: stamps; NEVER */
 	uint32_t *cut, cuts;        /* the ops that are cuts */
+	uint32_t *change, changes;  /* ... and those that are writes or cuts, which are few beside stats */
+	uint64_t *proves;           /* per op: size_of() a write or stat; 0 for others */
 	struct size_report *out;
 };
 
@@ -37,10 +39,11 @@ static uint64_t most(const struct check *k, uint32_t stat)
 	const struct hist_op *s = &k->h->op[stat];
 	uint64_t bytes = 0, appends = 0;
 
-	for (uint32_t i = 0; i < k->h->ops; i++) {
+	for (uint32_t n = 0; n < k->changes; n++) {
+		const uint32_t i = k->change[n];
 		const struct hist_op *o = &k->h->op[i];
 
-		if (o->file != s->file || k->begun[i] > k->returned[stat] || (!is_write(o) && !is_cut(o)))
+		if (o->file != s->file || k->begun[i] > k->returned[stat])
 			continue;
 		if (o->units == 0 && !o->cut)
 			appends += k->h->file[o->file].unit_bytes;
@@ -83,11 +86,12 @@ static bool seen_elsewhere(const struct check *k, uint32_t stat, uint64_t bytes)
 {
 	const struct hist_op *s = &k->h->op[stat];
 
-	for (uint32_t i = 0; i < k->h->ops; i++) {
+	for (uint32_t n = 0; n < k->changes; n++) {
+		const uint32_t i = k->change[n];
 		const struct hist_op *o = &k->h->op[i];
 
-		if (o->file == s->file && o->mount == s->mount && (is_write(o) || is_cut(o)) &&
-		    (o->units == 0 || size_of(k, o) >= bytes) && k->begun[i] < k->returned[stat])
+		if (o->file == s->file && o->mount == s->mount && (o->units == 0 || size_of(k, o) >= bytes) &&
+		    k->begun[i] < k->returned[stat])
 			return false;
 	}
 	return true;
@@ -121,12 +125,10 @@ static bool check_stat(const struct check *k, uint32_t stat)
 	if (s->value > k->out->bytes)
 		return false;
 	for (uint32_t i = 0; i < k->h->ops; i++) {
-		const struct hist_op *o = &k->h->op[i];
-		uint64_t bytes = size_of(k, o);
+		const uint64_t bytes = k->proves[i];
 
-		if (o->file != s->file || k->returned[i] > k->begun[stat] || bytes <= s->value ||
-		    (!is_write(o) && o->type != HIST_STAT) || may_be_cut(k, i, stat, bytes) ||
-		    may_be_lost(k, i, stat, bytes))
+		if (k->returned[i] > k->begun[stat] || bytes <= s->value || k->h->op[i].file != s->file ||
+		    may_be_cut(k, i, stat, bytes) || may_be_lost(k, i, stat, bytes))
 			continue;
 		k->out->evidence = i;
 		k->out->bytes = bytes;
@@ -143,10 +145,19 @@ bool sizes_check(const struct history *h, struct size_report *out)
 	k.begun = mem_new_array(h->ops + 1, sizeof(*k.begun));
 	k.returned = mem_new_array(h->ops + 1, sizeof(*k.returned));
 	k.cut = mem_new_array(h->ops + 1, sizeof(*k.cut));
+	k.change = mem_new_array(h->ops + 1, sizeof(*k.change));
+	k.proves = mem_new_array(h->ops + 1, sizeof(*k.proves));
 	history_stamps(h, k.begun, k.returned);
-	for (uint32_t i = 0; i < h->ops; i++)
-		if (is_cut(&h->op[i]))
+	for (uint32_t i = 0; i < h->ops; i++) {
+		const struct hist_op *o = &h->op[i];
+
+		if (is_cut(o))
 			k.cut[k.cuts++] = i;
+		if (is_cut(o) || is_write(o))
+			k.change[k.changes++] = i;
+		if (is_write(o) || o->type == HIST_STAT)
+			k.proves[i] = size_of(&k, o);
+	}
 	for (uint32_t i = 0; i < h->ops && good; i++) {
 		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER && !h->file[h->op[i].file].guessed)
 			good = check_stat(&k, i);
@@ -154,5 +165,7 @@ bool sizes_check(const struct history *h, struct size_report *out)
 	mem_free(k.begun);
 	mem_free(k.returned);
 	mem_free(k.cut);
+	mem_free(k.change);
+	mem_free(k.proves);
 	return good;
 }

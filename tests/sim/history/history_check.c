@@ -24,7 +24,8 @@ struct scratch {
 	struct register_op *op;
 	struct register_event *event;
 	uint32_t *index;     /* op of the history -> op of the register, plus 1 */
-	unsigned ops, events;
+	uint32_t *stamp;     /* the events of the history that can concern a unit of the current file */
+	unsigned ops, events, stamps;
 	bool touched;
 };
 
@@ -83,11 +84,26 @@ static void invoke(const struct history *h, struct scratch *s, uint32_t op, uint
 	add(s, REG_INVOKE, s->index[op] - 1, stamp);
 }
 
+/* Most events are stats, or belong to another file. Each of the file's units would look at them. */
+static void select_events(const struct history *h, struct scratch *s, uint32_t file)
+{
+	s->stamps = 0;
+	for (uint32_t i = 0; i < h->events; i++) {
+		const struct hist_event *e = &h->event[i];
+		const bool of_op = e->type == HIST_INVOKE || e->type == HIST_RETURN || e->type == HIST_FAIL;
+		const struct hist_op *o = of_op ? &h->op[e->arg] : NULL;
+
+		if (!o || o->leads || (o->file == file && o->type != HIST_STAT))
+			s->stamp[s->stamps++] = i;
+	}
+}
+
 static void collect(const struct history *h, struct scratch *s, uint32_t file, uint32_t unit)
 {
 	s->ops = s->events = 0;
 	s->touched = false;
-	for (uint32_t i = 0; i < h->events; i++) {
+	for (unsigned n = 0; n < s->stamps; n++) {
+		const uint32_t i = s->stamp[n];
 		const struct hist_event *e = &h->event[i];
 
 		switch (e->type) {
@@ -350,10 +366,12 @@ void history_check(struct history *h, struct world *w)
 	s.op = mem_new_array(h->ops + 1, sizeof(*s.op));
 	s.event = mem_new_array(h->events + 1, sizeof(*s.event));
 	s.index = mem_new_array(h->ops + 1, sizeof(*s.index));
+	s.stamp = mem_new_array(h->events + 1, sizeof(*s.stamp));
 	history_stats.ops += h->ops + h->name_ops;
 	place_appends(h, w);
 	check_appends(h, w);
 	for (unsigned f = 0; f < h->files; f++) {
+		select_events(h, &s, f);
 		for (uint32_t u = 0; u < FILE_BYTES / h->file[f].unit_bytes && !w->failed; u++)
 			check_unit(h, &s, w, f, u);
 	}
@@ -366,4 +384,5 @@ void history_check(struct history *h, struct world *w)
 	mem_free(s.op);
 	mem_free(s.event);
 	mem_free(s.index);
+	mem_free(s.stamp);
 }
