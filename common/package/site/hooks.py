@@ -67,7 +67,8 @@ def parse(path: Path) -> Document:
             sections.append(Section(heading, anchor, int(token.tag[1])))
         elif token.content and tokens[i - 1].type != "heading_open":
             words = plain_text(token) if token.type == "inline" else token.content
-            sections[-1].text += " ".join(words.split()) + (" · " if tokens[i - 1].tag in ("td", "th") else " ")
+            is_item = tokens[i - 1].tag in ("td", "th") or tokens[i - 1].hidden
+            sections[-1].text += " ".join(words.split()) + (" · " if is_item else " ")
     return Document(tokens, sections)
 
 
