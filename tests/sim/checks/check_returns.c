@@ -133,7 +133,8 @@ static bool stat_may_recover(const struct cluster *c, uint64_t ino)
 	return c->restored || (c->shape.nbd && ino == c->hist.file[NBD_FILE].ino);
 }
 
-/* A repairer asks for exclusive leases. It may also be the holder already, without having heard of it. */
+/* A repairer asks for exclusive leases. It may also be the holder without knowing it, since it has missed the
+ * answer or has restarted. A recall then makes it ask for a shared lease. */
 static void on_lease_asked(struct cluster *c, const struct node *from, const struct msg_op_lease *m)
 {
 	if (m->mode != LEASE_SHARED || stat_may_recover(c, m->ino) || is_user(&c->returns, from->id, m->ino))
@@ -141,7 +142,7 @@ static void on_lease_asked(struct cluster *c, const struct node *from, const str
 	for (unsigned i = 0; i < c->returns.tenures; i++) {
 		const struct tenure *t = &c->returns.tenure[i];
 
-		if (t->ino == m->ino && t->session == m->session && !t->over)
+		if (t->ino == m->ino && t->server == from->id && !t->over)
 			return;
 	}
 	for (unsigned i = 0; i < c->clients; i++) {
