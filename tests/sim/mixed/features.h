@@ -33,7 +33,10 @@
 	X(QEMU, "qemu", 400)              /* a QEMU on a mount has got the locks of its image, and written */ \
 	X(SEEKING, "seeking", 250)        /* a write was acknowledged by disks that seek */ \
 	X(COLD, "cold", 400)              /* pages of an index were prefetched */ \
-	X(STATS, "stats", 300)            /* a passive stat was answered while the writer was absent */
+	X(STATS, "stats", 300)            /* a passive stat was answered while the writer was absent */ \
+	X(TWO_DISKS, "two-disks", 300)    /* a write was acknowledged where the data has a disk of its own */ \
+	X(FOUR, "four-copies", 0)         /* a file has four replicas; drawn with the small cluster's shape */ \
+	X(CLASSES, "classes", 0)          /* a project prefers some disks to others; drawn with projects */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,
@@ -41,6 +44,8 @@ enum feature {
 #undef X
 	FEATURES
 };
+
+_Static_assert(FEATURES <= 32, "a set of features is an unsigned");
 
 #define FEATURE(name) (1u << FEATURE_##name)
 #define FAULT_CLASSES 13u /* faults.h */

@@ -15,6 +15,7 @@
 #include "tests/sim/clients/images.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/operators/classing.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/operators/restorer.h"
@@ -374,6 +375,18 @@ static unsigned links_met(const struct cluster *c)
 	return met;
 }
 
+static bool has_four_replicas(struct cluster *c)
+{
+	struct catalog_layout file;
+	struct catalog_inode i;
+
+	for (uint32_t f = 0; f < c->hist.files; f++)
+		if (stage_inode(c, f, &i) && catalog_layout(stage_catalog(c), &i, &file) &&
+		    slots_are_four(file.site))
+			return true;
+	return false;
+}
+
 /* Others are noted as they happen. What works only once all is well again does not count. */
 static void note_met(const struct mixed *m)
 {
@@ -384,6 +397,10 @@ static void note_met(const struct mixed *m)
 			access_note_met(n);
 		else if (n->kv.fetcher.ended > 0)
 			c->met.features |= FEATURE(COLD);
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->disk && n->disk->data_apart && c->wire.acks > 0)
+			c->met.features |= FEATURE(TWO_DISKS);
+	c->met.features |= has_four_replicas(c) * FEATURE(FOUR) | classing_in_effect(c) * FEATURE(CLASSES);
 	c->met.features |= links_met(c) | tenants_have_synced(c->tenants) * FEATURE(PROJECTS) |
 	                   (c->shape.small && c->wire.acks > 0) * FEATURE(SMALL) |
 	                   (c->shape.seek_ns && c->wire.acks > 0) * FEATURE(SEEKING) |

@@ -8,6 +8,7 @@
 #define HAS(s, name) (((s)->features & FEATURE(name)) != 0)
 
 #define COLD_FIRST_SEED 1000454000u /* the kept seeds below it stay the same runs */
+#define TWO_DISKS_FIRST_SEED 1000610000u
 
 static unsigned below(struct random *r, unsigned n)
 {
@@ -45,6 +46,8 @@ static unsigned draw_features(struct random *r, const struct run_options *o)
 		features |= FEATURE(LINKS);
 	if (o->seed < COLD_FIRST_SEED)
 		features &= ~(FEATURE(COLD) | FEATURE(STATS));
+	if (o->seed < TWO_DISKS_FIRST_SEED)
+		features &= ~FEATURE(TWO_DISKS);
 	return features;
 }
 
@@ -92,6 +95,7 @@ static void draw_servers(struct shape *s, struct random *r, bool rooms)
 	s->restarts = HAS(s, RESTARTS);
 	s->notes = HAS(s, RESTORE);
 	s->seek_ns = HAS(s, SEEKING) * (nsec_t)(1 + s->seed / 3 % 8) * NSEC_MSEC;
+	s->data_apart = HAS(s, TWO_DISKS);
 	s->cold_ns = HAS(s, COLD) ? shape_cold_ns(s->seed) : 0;
 	s->disk_left = HAS(s, FULL) * (2u << 20);
 	s->full_sites = !HAS(s, FULL) ? 0 : one_in(r, 3) ? ~(1u << 3) : UINT32_MAX;
@@ -137,6 +141,7 @@ void mixed_shape(struct shape *s, const struct run_options *o)
 	draw_servers(s, &r, o->rooms);
 	draw_clients(s, &r);
 	classing_draw(s, o);
+	s->features |= s->rooms * FEATURE(FOUR) | s->classes * FEATURE(CLASSES);
 	s->faults_for = (HAS(s, TAKEOVER) || s->lone_writers ? 5 : 2 + below(&r, 2)) * NSEC_SEC +
 	                below(&r, 2000) * NSEC_MSEC;
 	if (o->until)

@@ -75,6 +75,19 @@ void classing_act(struct cluster *c, const char *project)
 		(void)classing_set_disk(c, n->id, any_class(c));
 }
 
+bool classing_in_effect(struct cluster *c)
+{
+	const struct map *m = stage_catalog(c) ? catalog_map(stage_catalog(c)) : NULL;
+
+	for (unsigned k = 0; m && k < m->rules; k++) {
+		const unsigned disks = map_class_servers(m, &m->rule[k].class, 0);
+
+		if (disks > 0 && disks < m->servers)
+			return true;
+	}
+	return false;
+}
+
 /* --- the outcome --- */
 
 static char wrong[120];

@@ -13,5 +13,6 @@ int classing_set_project(struct cluster *c, const char *project, const char *cla
 void classing_start(struct cluster *c);
 void classing_act(struct cluster *c, const char *project);
 
+bool classing_in_effect(struct cluster *c); /* a project has a class that some disks have, and others not */
 bool classing_reached(struct cluster *c); /* no change is open, and the files' blocks lie in their classes */
 void classing_check_end(struct cluster *c);

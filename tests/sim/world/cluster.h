@@ -72,6 +72,7 @@ struct shape {
 	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
 	uint64_t disk_bytes;        /* of a core server */
 	nsec_t seek_ns;             /* of those disks, all the run; 0: they do not seek */
+	bool data_apart;            /* most have a second disk for the data, and only that one seeks or fills */
 	nsec_t cold_ns;             /* the longest prefetch of their index; 0: it is never cold */
 	uint64_t disk_left;         /* for its data while others fill it from the start; 0: they do not */
 	unsigned full_sites;        /* whose disks those are; bits */

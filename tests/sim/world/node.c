@@ -12,6 +12,7 @@
 #include "tests/sim/world/sim_disk.h"
 
 #define TICKS_PER_INSTANT_MAX 10000
+#define DATA_SEEK_NS (NSEC_MSEC / 4)  /* of a second disk for the data, in a run without `seek_ns` */
 #define HINT_INSTANT (20 * NSEC_MSEC) /* long enough to show voters that keep each other busy */
 
 /* --- env --- */
@@ -190,6 +191,8 @@ void node_init(struct node *n, struct cluster *c, server_id_t id, enum server_ki
 		uint64_t bytes = kind == SERVER_CORE ? c->shape.disk_bytes : 64u << 20;
 
 		n->disk = sim_disk_new(random_u64(&w->stream[STREAM_NODE]), bytes, &env);
+		if (kind == SERVER_CORE && c->shape.data_apart && (c->shape.seed + n->index) % 4)
+			sim_disk_set_data_bytes(n->disk, bytes);
 		node_set_disk_faults(n, &(struct sim_disk_faults){0});
 		sim_kv_init(&n->kv, random_u64(&w->stream[STREAM_NODE]), &env);
 		if (kind == SERVER_CORE && c->shape.cold_ns)
@@ -333,11 +336,13 @@ void node_set_disk_faults(struct node *n, const struct sim_disk_faults *f)
 {
 	struct sim_disk_faults all = *f;
 
-	if (n->kind == SERVER_CORE && n->c->shape.seek_ns) {
+	if (n->kind == SERVER_CORE && (n->c->shape.seek_ns || n->disk->data_apart)) {
 		all.serial = true;
-		all.seek_ns = MAX(f->seek_ns, n->c->shape.seek_ns);
+		all.seek_ns = MAX(f->seek_ns, n->c->shape.seek_ns ? n->c->shape.seek_ns : DATA_SEEK_NS);
 	}
-	sim_disk_set_faults(n->disk, &all);
+	if (n->disk->data_apart)
+		sim_disk_set_data_timing(n->disk, &all);
+	sim_disk_set_faults(n->disk, n->disk->data_apart ? f : &all);
 }
 
 void node_wipe(struct node *n)

@@ -208,7 +208,7 @@ bool core_disk_failed(const struct node *n)
 void core_fill(struct node *n, uint64_t left)
 {
 	world_trace(&n->c->w, "disk of %u is full but for %" PRIu64 " bytes", n->id, left);
-	sim_disk_set_bytes(n->disk, sim_disk_used(n->disk) + left);
+	sim_disk_leave_for_data(n->disk, left);
 	n->full_until = NSEC_NEVER;
 }
 
@@ -217,6 +217,9 @@ void core_unfill(struct node *n)
 	if (n->full_until != NSEC_NEVER)
 		return;
 	world_trace(&n->c->w, "disk of %u has space again", n->id);
-	sim_disk_set_bytes(n->disk, n->c->shape.disk_bytes);
+	if (n->disk->data_apart)
+		sim_disk_set_data_bytes(n->disk, n->c->shape.disk_bytes);
+	else
+		sim_disk_set_bytes(n->disk, n->c->shape.disk_bytes);
 	n->full_until = n->c->w.now;
 }

@@ -830,6 +830,13 @@ void sim_disk_set_data_bytes(struct disk *d, uint64_t bytes)
 	self(d)->device[DISK_DATA].bytes = bytes;
 }
 
+void sim_disk_leave_for_data(struct disk *d, uint64_t bytes)
+{
+	const enum disk_part part = d->data_apart ? DISK_DATA : DISK_MAIN;
+
+	self(d)->device[part].bytes = used_bytes(self(d), part) + bytes;
+}
+
 void sim_disk_set_data_timing(struct disk *d, const struct sim_disk_faults *f)
 {
 	CHECK(d->data_apart);

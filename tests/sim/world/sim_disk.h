@@ -67,6 +67,8 @@ void sim_disk_set_bytes(struct disk *d, uint64_t bytes); /* size of the file sys
  * called again, for another size. sim_disk_set_bytes() is then of the first disk alone. A power cut
  * is of both. */
 void sim_disk_set_data_bytes(struct disk *d, uint64_t bytes);
+/* Sizes the disk that has the data files so that `bytes` are free. */
+void sim_disk_leave_for_data(struct disk *d, uint64_t bytes);
 /* Latencies of the second disk, if they differ; its other faults are those of the first. */
 void sim_disk_set_data_timing(struct disk *d, const struct sim_disk_faults *f);
 /* Somebody else has filled a file system that copies on write, or has made room again. */
