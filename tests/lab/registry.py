@@ -219,8 +219,11 @@ TESTS = [
 
     *script("story/story.py",
             soak("story",
-                 "guests on the mount, NFS and NBD age, and go through an upgrade, the trash, backups, lost machines and a restore",
-                 words="0a1e1cad"),
+                 "guests of 0.4.0 go through an upgrade, classes, cold indexes, failovers, the trash, lost machines and a restore",
+                 words="b19c7470"),
+            needs="qemu-system-x86_64"),
+    *script("story/story_rooms.py",
+            soak("story-rooms", "such guests in two rooms get four copies, and lose the link, a room and a disk of the other"),
             needs="qemu-system-x86_64"),
     *script("story/story_load.py",
             soak("story-load", "their load for 90 minutes: memory, descriptors and space return", words="5400"),

@@ -1,29 +1,29 @@
 #!/usr/bin/env python3
-"""Everything together, with TLS over lossy links and by the commands of the manual. The guests of an earlier release use the
-mount, NFS and NBD, some with local durability, and get scheduled snapshots in quick motion. The cluster is upgraded under them.
-They migrate, and go through a rebuild, the trash, a restore from a backup, a replaced disk, a replaced machine, a lost site and a
-restore of the catalog. Every disk, snapshot and backup is compared with a model (disk_model.py).
+"""Everything together, with TLS over lossy links and by the commands of the manual. The guests of the previous release use the
+mount, NFS and NBD, some with local durability, and have its trash, schedules and backups. The cluster is upgraded under them, and
+gets a second class of disks and cold indexes. They migrate, restart by themselves, and go through a rebuild, the trash, a restore
+from a backup, a replaced disk, a replaced machine, a lost site and a restore of the catalog. Every disk, snapshot and backup is
+compared with a model (disk_model.py).
 
 usage: story.py BINDIR DIRECTORY RELEASE
 """
 
-import contextlib
 import os
 import re
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install.cities import expect
 from lab.install.page_reader import mount_disk
 from lab.released.upgrading import NEW_LEVEL, programs_of
 from lab.story import story_world
-from lab.story.disk_model import PAGE
-from lab.story.story_backups import TARGET, Backups
+from lab.story.story_chapters import Chapters
+from lab.story.story_classes import ARCHIVE, CLASS, PROJECT, add_slow_disk, move_archive, wait_in_their_classes
+from lab.story.story_cold import make_cold
+from lab.story.story_failover import end_old_machines, only_seems_lost, protected
 from lab.story.story_guests import KEEP, LAG, PATIENCE, Timer, digest, read
-from lab.story.story_world import CONFIG, PACE, SITES, SNAPSHOT_EVERY, World, say
-from cluster import Failure
+from lab.story.story_world import CONFIG, SITES, SNAPSHOT_EVERY, say
 
 PROGRAMS = ("distcloud", "distcloud-hint", "distcloud-core", "distcloud-access")
 AGE = 24    # scheduled snapshots of each guest before the upgrade
@@ -39,27 +39,8 @@ def put_programs(host, bindir):
         host.run(f"mv /tmp/{name} $(command -v {name})")
 
 
-class Story(World):
-    backups = named_at = None
-
-    def named(self, names):
-        return [thing for name in names.split() for thing in self.hosts + self.guests if thing.name == name]
-
-    def join(self, name, site, options=""):
-        host = self.install(name, site)
-        self.type(host, f"distcloud join {self.hosts[0].invite()} --site {site} {options}")
-        self.serve_nfs(host)
-        self.serve_nbd(host)
-        return host
-
-    def chapter_ends(self, name):
-        """Each guest gets a snapshot that stays, and the newest host reads all that there are."""
-        self.healthy()
-        self.timer.use(self.hosts)
-        self.all_go_on()
-        self.timer.goes_on()
-        self.for_all(lambda guest: guest.take(self.hosts[0], name))
-        say(f"=== {name}: {sum(self.for_all(lambda guest: guest.compare_snapshots(self.hosts[-1])))} snapshots are as they were")
+class Story(Chapters):
+    named_at = None
 
     def begin_with(self, old):
         first, second, third = (self.install(f"st{n}", site) for n, site in enumerate(SITES, 1))
@@ -71,10 +52,12 @@ class Story(World):
         self.healthy()
         for host in self.hosts:
             self.serve_nfs(host)
+        self.type(first, f"distcloud policy set --trash 7d; distcloud project create {PROJECT}")
         self.new_guest("web", "mount", first, form="qcow2")
         self.new_guest("db", "mount", second, disks=2)
         self.new_guest("wiki", "nfs", second)
-        self.new_guest("mail", "nfs", first)
+        self.new_guest("mail", "nfs", first, parent=ARCHIVE)
+        self.new_guest("scans", "mount", second, parent=ARCHIVE)
         self.new_guest("shop", "mount", third, disks=2)
         self.all_go_on()
         expect(self.status()["level"] < NEW_LEVEL, "the cluster has today's level from the start")
@@ -84,28 +67,28 @@ class Story(World):
         self.timer = Timer(self.guests, self.hosts, SNAPSHOT_EVERY)
         self.for_all(lambda guest: self.timer.age(guest, AGE))
         self.timer.begin()
-        say(f"=== aged: each guest has had {AGE} scheduled snapshots")
+        self.schedule_nights()
+        self.night()
+        say(f"=== aged: each guest has had {AGE} scheduled snapshots, and two nights")
 
     def disks_listed(self, said):
         return all(path.removeprefix("/datastore") in said for guest in self.guests for path in guest.paths())
 
-    def try_new_commands(self):
-        """Before the upgrade is finished, each has to name the upgrade. The list may work instead."""
-        for words, is_right in (("image list", self.disks_listed), ("trash list", None), ("trash restore /datastore/vm/web", None),
-                                ("trash purge --yes", None), ("policy set --trash 7d", None)):
-            said = self.hosts[0].run(f"distcloud {words} 2>&1 || echo exit code $?", seconds=PATIENCE)
-            refuses = said.endswith("exit code 2\n") and "upgrade" in said
-            works = "exit code" not in said and is_right and is_right(said)
-            expect(works or refuses, f"distcloud {words} says:\n{said}")
+    def try_commands(self):
+        """Before the upgrade is finished, those of the previous release have to work, and new ones to name the upgrade."""
+        first = self.hosts[0]
+        expect(self.disks_listed(first.run("distcloud image list", seconds=PATIENCE)), "a disk is not listed")
+        first.says("distcloud trash list", f"/{PROJECT}/scans/disk0.raw")
+        for words in ("machine fenced st2", f"disk set --yes --class {CLASS} {SECOND_CORE}", f"project set {PROJECT} --class {CLASS}"):
+            first.says(f"distcloud {words}", "upgrade", well=(2,))
+        first.says("fence_distcloud -o off -n st2", "upgrade", well=(1,))
 
     def upgrade(self):
         first = self.hosts[0]
         for host in self.hosts:
             put_programs(host, self.sites.bindir)
-        self.backups = Backups(self)
-        self.type(first, f"distcloud backup schedule /datastore/vm --each --to {TARGET} --keep 14", (1,))   # it has no timer
-        self.backups.run("first")
-        self.try_new_commands()
+        self.night()
+        self.try_commands()
 
         def safe_step():
             plan = first.json("upgrade")
@@ -116,14 +99,33 @@ class Story(World):
             self.restart(self.hosts[server["id"] // 10 - 1], "core2" if server["id"] == SECOND_CORE else server["kind"])
             self.all_go_on()
             self.healthy()
-            self.try_new_commands()
-            if server["id"] == 19:      # that of the job's machine
-                self.backups.run()
+            self.try_commands()
+            if server["id"] == 19:      # that of the jobs' machine
+                self.night()
         self.type(first, "distcloud upgrade --finish")
         self.wait("today's level", lambda: self.status().get("level") == NEW_LEVEL)
-        self.type(first, "distcloud policy set --rebuild-after 15s; distcloud policy set --trash 7d")
         expect(self.disks_listed(self.type(first, "distcloud image list")), "a disk is not listed")
         self.chapter_ends("upgraded")
+
+    def upgrade_and_add_a_class(self):
+        """The previous release deletes a guest, which lies in the trash until its project has moved to the new class."""
+        (scans,) = self.named("scans")
+        scans.shut_down()
+        with self.deleted(scans):
+            self.upgrade()
+            move_archive(self)
+        self.start_again(scans)
+        wait_in_their_classes(self)
+        self.night()
+        self.chapter_ends("two-classes")
+
+    def move_an_index(self):
+        """That of a store which the previous release has made."""
+        (host,) = self.named("st3")
+        mount_disk(host, "/srv/ssd", "4G")
+        host.stop("core")
+        self.type(host, "distcloud disk move-index --yes core /srv/ssd/core")
+        self.healthy()
 
     def use_more_features(self):
         first, second, third = self.hosts
@@ -134,7 +136,7 @@ class Story(World):
         shop.shut_down()
         shop.way = "nbd"
         shop.start(third)
-        for guest in (db, wiki, self.new_guest("queue", "nbd", third)):
+        for guest in (db, wiki, self.new_guest("queue", "nbd", third, parent=ARCHIVE)):
             self.make_local(guest)
         self.guests.append(db.clone(first, "template", "twin", "nbd"))
         self.guests[-1].start(first)
@@ -147,15 +149,30 @@ class Story(World):
             guest.migrate(host)
         self.chapter_ends("migrated")
 
+    def restart_by_themselves(self):
+        """The far site is cut off, and returns. Its guest on NFS is not protected: it waits, and gets no error."""
+        far, guests = self.named("st3")[0], self.named("web twin")
+        with protected(self, guests, self.named("st1 st2")) as manager:
+            only_seems_lost(self, manager, far)
+            with self.timer.in_turn:
+                self.sites.set_loss(far.site, loss=1)
+                manager.has_restarted(self, guests)
+                self.sites.set_loss(far.site)
+                self.healthy()
+        end_old_machines(manager)
+        for guest in guests:
+            guest.migrate(far)
+        self.chapter_ends("failed-over")
+
     def blocks_on(self, server, paths):
-        rows = [row for path in paths for row in self.hosts[0].json(f"file show {path}")["blocks"]]
-        return sum(row["blocks"] or 0 for row in rows if row["server"] == server)
+        return sum(self.blocks_of(path).get(server, 0) for path in paths)
 
     def rebuild(self):
         """Between the failure and the three copies, commands only look. The disk is in the home of a local guest."""
         first, disks = self.hosts[0], [path for guest in self.guests for path in guest.paths()]
         lost, others = (self.blocks_on(server, disks) for server in (SECOND_CORE, 11))
         expect(lost, "the second disk has no block of a guest")
+        self.type(first, "distcloud policy set --rebuild-after 15s")
         with self.trouble():
             first.run(f'mountpoint -q {SECOND_DISK}; python3 -c "{SHUT_DOWN}" {SECOND_DISK}')
             say(f"a disk with {lost} blocks of running guests has died")
@@ -168,16 +185,6 @@ class Story(World):
         expect(self.blocks_on(11, disks) >= lost + others, "the site's other disk lacks blocks")
         self.type(first, f"distcloud disk remove --yes {SECOND_DISK}")
 
-    @contextlib.contextmanager
-    def deleted(self, guest):
-        """Another site's machine restores it, with its snapshots and its schedule."""
-        with self.timer.without(guest):
-            self.type(self.hosts[0], f"rm -r {guest.directory}; test ! -e {guest.directory}")
-            yield
-            guest.check()
-            self.type(self.hosts[1], f"distcloud trash list {guest.directory} | tail -n 1; distcloud trash restore {guest.directory}")
-            guest.compare_snapshots(self.hosts[0])
-
     def delete_and_rebuild(self):
         """One guest lies in the trash during the rebuild. Another runs on while it is deleted, and is a clone's origin."""
         web, db = self.named("web db")
@@ -187,67 +194,28 @@ class Story(World):
         with self.deleted(web):
             self.rebuild()
             self.timer.goes_on()
-        with web.checking:
-            web.compare(self.hosts[0])
-        web.start(web.host)
-        self.backups.run()
+        self.start_again(web)
+        self.night()
         self.backups.replace(*self.named("shop"))
         self.chapter_ends("rebuilt")
 
-    def replace_a_disk(self):
-        """It is in the home of guests with local durability."""
-        (host,) = self.named("st2")
-        with self.trouble():
-            host.stop("core", "KILL")
-            self.wait("status to miss the disk", lambda: "core server 21" in self.status()["health"])
-            self.all_go_on()
-            self.timer.goes_on()
-            host.run("find /srv/distcloud -mindepth 1 -delete")
-            mount_disk(host, "/srv/distcloud", "4G")
-            expect("has its data again" in self.type(host, "distcloud disk replace --yes 21"), "the disk is not rebuilt")
-        self.chapter_ends("new-disk")
-
-    def lose(self, hosts):
-        """Returns their guests."""
-        victims = [guest for guest in self.guests if guest.host in hosts]
-        for guest in victims:
-            guest.is_about_to_crash()
-        for host in hosts:
-            self.hosts.remove(host)
-            self.sites.destroy(host)
-        return victims
-
-    def start_elsewhere(self, guests, lag=None):
-        for n, guest in enumerate(guests):
-            commits, seconds = guest.recover(self.hosts, lag if guest.is_local else None)
-            say(f"{guest.name} has lost {commits} confirmed commits" + f", of {seconds:.2f} s or more" * bool(commits))
-            guest.start(self.hosts[n % len(self.hosts)])
-
     def replace_a_machine(self):
-        (lost,) = self.named("st3")
-        self.timer.use(set(self.hosts) - {lost})
+        """Its protected guests restart by themselves. QEMU takes no locks on nfs://, so that guest is started by hand."""
+        lost, guests = self.named("st3"), self.named("web twin")
+        self.timer.use(set(self.hosts) - set(lost))
         with self.trouble():
-            self.start_elsewhere(self.lose([lost]))
+            with protected(self, guests, self.named("st1 st2")) as manager:
+                victims = self.lose(lost)
+                manager.has_restarted(self, guests)
+            self.start_elsewhere([guest for guest in victims if guest not in guests])
             self.all_go_on()
-            self.type(self.join("st4", lost.site), "distcloud machine remove --yes st3")
+            heir = self.join("st4", lost[0].site)
+            add_slow_disk(self, heir)
+            self.type(heir, "distcloud machine remove --yes st3")
+        wait_in_their_classes(self)
         self.chapter_ends("new-machine")
 
-    def take_over(self, guests):
-        """A guest whose snapshot was just taken has no log, and needs no takeover."""
-        takeovers = []
-        with ThreadPoolExecutor(len(guests)) as pool:
-            reads = [pool.submit(read, self.hosts[0], *guest.paths()) for guest in guests]
-
-            def readable():
-                groups = self.hosts[0].json("durability show").get("groups", [])
-                if any(file["state"] == "waits" for group in groups for file in group["files"]):
-                    takeovers.append(self.type(self.hosts[0], "distcloud durability takeover --yes /", (0, 2)))
-                return all(one.done() for one in reads)
-            self.wait("the disks of the lost site's guests", readable)
-        expect(takeovers, "no disk has waited for a takeover")
-
     def lose_a_site(self):
-        """Its link goes first, so that it confirms commits that no other site gets."""
         old, hypervisor = self.named("st2")[0], self.join("hv", "kanazawa", "--no-data")
         local = [guest for guest in self.guests if guest.is_local]
         for guest, host in zip(local, (hypervisor, old, old)):
@@ -256,25 +224,18 @@ class Story(World):
         self.timer.use(set(self.hosts) - {old, hypervisor})
         with self.trouble():
             with self.timer.in_turn:
-                for guest in local:
-                    guest.pace = PACE / 8
-                for guest in local:
-                    guest.goes_on(30)
-                self.type(self.hosts[0], "distcloud durability show")
-                self.sites.set_loss(old.site, 1)
-            time.sleep(3 * LAG)
-            victims = self.lose([old, hypervisor])
+                victims = self.destroy_with_unsent_commits([old, hypervisor], local)
             self.take_over(local)
-            for guest in local:
-                guest.pace = PACE
             self.start_elsewhere(victims, LAG)
             self.all_go_on()
             self.timer.goes_on()
             self.sites.set_loss(old.site)
             heir = self.join("st5", old.site)
+            add_slow_disk(self, heir)
             for name in ("st2", "hv"):
                 self.type(heir, f"distcloud machine remove --yes {name}")
-        self.backups.run(shop="first")
+        wait_in_their_classes(self)
+        self.night(shop="first")
         self.named_at = time.time()
         local[0].migrate(heir)
         self.chapter_ends("new-site")
@@ -329,19 +290,20 @@ class Story(World):
         findings = {line.split()[0] for line in self.type(first, f"grep -v '^#' {report}", (0, 1)).splitlines()}
         expect(findings <= {"found", "deleted", "damaged", "size", "trash"}, f"with all disks, the report has {findings}")
         found = {}
-        for path in first.run("find /datastore -path '/datastore/lost+found/*' -type f").splitlines():
+        for path in first.run("find /datastore -path '*/lost+found/*' -type f").splitlines():
             found.setdefault(digest(*read(first, path)).content, []).append(path)
         for guest in self.guests:
             self.put_snapshots_back(first, guest, found)
         self.start_elsewhere(self.guests)
-        first.run("rm -rf /datastore/lost+found")
+        first.run(f"rm -rf /datastore/lost+found {ARCHIVE}/lost+found")
         self.type(first, "distcloud catalog finish")
         self.timer.begin()
         self.chapter_ends("restored")
-        self.backups.run("catalog-restored")
+        wait_in_their_classes(self)
+        self.night("catalog-restored")
 
     def hand_schedules_over(self):
-        """From now on they go by the cluster's clock, so each has one more turn."""
+        """The local ones. From now on they go by the cluster's clock, so each has one more turn."""
         self.timer.end()
         for guest in self.guests:
             self.hosts[0].run(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", (1,))    # it has no timer
@@ -349,40 +311,24 @@ class Story(World):
         self.wait("status to be content with the schedules",
                   lambda: not any(check["code"].startswith("schedule") for check in self.status()["checks"]))
 
-    def plant_a_difference(self):
-        """One page of a disk goes back to what an old snapshot has."""
-        host, (guest,) = self.hosts[0], self.named("db")
-        old, path = guest.paths("upgraded")[0], guest.paths()[0]
-        then, now = read(host, old, path)
-        page = next(at // PAGE for at in range(0, len(now), PAGE) if then[at:at + PAGE] != now[at:at + PAGE])
-        host.run(f"dd if={old} of={path} bs={PAGE} skip={page} seek={page} count=1 conv=notrunc,fsync status=none")
-        try:
-            guest.compare(self.hosts[-1])
-        except Failure as e:
-            expect(f"page {page} of disk 0" in str(e), str(e))
-            say(f"a planted difference is found: {e}")
-        else:
-            raise Failure("a planted difference is not found")
-
 
 def test(sites):
     story = Story(sites)
     story.begin_with(sites.old_programs)
     story.use_more_features()
     story.age()
-    story.upgrade()
+    story.upgrade_and_add_a_class()
+    story.move_an_index()
+    make_cold(story)
     story.migrate()
+    story.restart_by_themselves()
     story.delete_and_rebuild()
-    story.replace_a_disk()
+    story.replace_disk(*story.named("st2"))     # the home of guests with local durability
     story.replace_a_machine()
     story.lose_a_site()
     story.restore()
     story.hand_schedules_over()
-    story.compare_all()
-    story.backups.compare_all()
-    story.type(story.hosts[0], "distcloud status")
-    story.plant_a_difference()
-    story.verdict()
+    story.end("upgraded")
 
 
 def find_programs(sites):

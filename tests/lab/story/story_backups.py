@@ -17,11 +17,13 @@ class Backups:
         self.world, self.host = world, world.hosts[0]
         self.runs = {}      # {(guest, run): the digests of its files}
         self.host.run(f"mkdir {TARGET}")
+        for parent in world.parents():      # exit code 1: the machine has no timer
+            world.type(self.host, f"distcloud backup schedule {parent} --each --to {TARGET} --keep 14", (1,))
 
     def attempt(self, words, guests):
         """Returns the rows of the guests that it has saved."""
         before = {guest: guest.model.progress for guest in guests}
-        said = self.host.run(f"distcloud --json backup run {words} --to {TARGET} 2>/run/said || cat /run/said", seconds=PATIENCE)
+        said = self.host.run(f"distcloud --json backup run {words} 2>/run/said || cat /run/said", seconds=PATIENCE)
         expect(said.startswith("["), said)
         rows, end = json.JSONDecoder().raw_decode(said)
         expect(not said[end:].strip() or is_not_yet(said[end:]), said)
@@ -41,11 +43,12 @@ class Backups:
         return saved
 
     def run(self, new_chain=None, **others):
-        """new_chain: why one has to begin; others: that of single guests."""
+        """The machine's jobs. new_chain: why one has to begin; others: that of single guests."""
         with self.world.timer.in_turn:
-            rows = self.attempt("/datastore/vm --each", self.world.guests)
+            rows = self.attempt("", self.world.guests)
             for guest in set(self.world.guests) - set(rows):
-                rows.update(wait_for(f"a backup of {guest.name}", lambda g=guest: self.attempt(g.directory, [g]), PATIENCE, 1))
+                rows.update(wait_for(f"a backup of {guest.name}",
+                                     lambda g=guest: self.attempt(f"{g.directory} --to {TARGET}", [g]), PATIENCE, 1))
         say("backed up: " + ", ".join(f"{guest.name} {row['data_bytes'] >> 10} KiB" for guest, row in rows.items()))
         for guest, row in rows.items():
             expect(row["new_chain"] == others.get(guest.name, new_chain), f"the reason for a new chain is wrong: {row}")
@@ -61,6 +64,7 @@ class Backups:
         last = max(run for of, run in self.runs if of is guest)
         with self.world.timer.without(guest):
             guest.shut_down()
+            guest.take(self.host, "former")     # or the cluster's schedule would spare its last one of these disks
             had, _ = guest.compare(self.host)
             self.world.type(self.host, f"mkdir /datastore/aside; mv {' '.join(guest.paths())} /datastore/aside")
             restored = guest.content(f"{guest.name}, restored", self.restore(guest, last, guest.directory))

@@ -70,10 +70,10 @@ class Worker:
 
 
 class Guest(Worker):
-    def __init__(self, name, way, pace, form="raw", disks=1):
+    def __init__(self, name, way, pace, form="raw", disks=1, parent="/datastore/vm"):
         """way: mount, nfs or nbd. pace: the mean of the seconds between two commits."""
-        self.name, self.way, self.pace, self.form = name, way, pace, form
-        self.directory, self.files = f"/datastore/vm/{name}", [f"disk{n}.{form}" for n in range(disks)]
+        self.name, self.way, self.pace, self.form, self.parent = name, way, pace, form, parent
+        self.directory, self.files = f"{parent}/{name}", [f"disk{n}.{form}" for n in range(disks)]
         self.model = Model([[0] * PAGES] * disks)
         self.host = self.machine = None
         self.is_local = self.has_crashed = False
@@ -154,7 +154,8 @@ class Guest(Worker):
 
     def is_about_to_crash(self):
         """Up to here it must have had no error."""
-        self.check()
+        if not self.has_crashed:
+            self.check()
         self.has_crashed = True
 
     def content(self, what, files):
@@ -171,11 +172,12 @@ class Guest(Worker):
     def recover(self, hosts, lag=None):
         """After a crash: all hosts have to read the same, and the model begins anew with that."""
         self.end()
-        self.machine.qemu.close()
+        if not self.machine.is_abandoned:
+            self.machine.qemu.close()
         with self.checking:
             (found, lost), *others = (self.compare(host, lag) for host in hosts)
             expect(all(other == found for other, _ in others), f"the hosts do not read the same in the disks of {self.name}")
-            self.model, self.has_crashed, self.error = Model(found), False, None
+            self.model, self.error, self.has_crashed = Model(found), None, False
         return lost
 
     def note_snapshot(self, host, name, before):
@@ -204,7 +206,7 @@ class Guest(Worker):
 
     def clone(self, host, snapshot, name, way):
         """A new guest, from a new snapshot."""
-        twin = Guest(name, way, self.pace, self.form, len(self.files))
+        twin = Guest(name, way, self.pace, self.form, len(self.files), self.parent)
         twin.model = Model(self.take(host, snapshot))
         host.run(f"mkdir {twin.directory}")
         for source, target in zip(self.paths(snapshot), twin.paths()):
@@ -282,9 +284,9 @@ class Timer(Worker):
                         f"NO_FAKE_STAT=1 distcloud snapshot run {guest.directory} 2>&1 && echo done", (0, 1, 2), PATIENCE)
 
     def age(self, guest, turns):
-        """Before it begins: a schedule by 0.3.0's command, and its turns, with commits between them. Only the snapshots
+        """Before it begins: a schedule, and its turns, with commits between them. Only the snapshots
         that stay are read: the last ones, and one from the middle."""
-        guest.host.says(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", "let cron call", well=(1,))
+        self.schedule(guest)
 
         def has_run(hours):
             said = self.command(guest, guest.host, hours)

@@ -1,4 +1,4 @@
-"""The cluster of the story and of the long load: bootstrapped machines in three sites with lossy links, and their guests."""
+"""The cluster of the stories and of the long load: bootstrapped machines in three sites with lossy links, and their guests."""
 
 import contextlib
 import ctypes.util
@@ -52,9 +52,10 @@ class Sites(world.Cities):
             netns.batch([f"link set dev {other} mtu 1500 up", f"route add {SITES[other]}.0/24 dev {other}"], site)
             self.wan.set(f"{a}-{b}", direction, delay=LINKS[a, b], jitter=LINKS[a, b] / 20, loss=LOSS)
 
-    def set_loss(self, site, loss=LOSS):
+    def set_loss(self, *sites, loss=LOSS):
+        """Of all links of one site, or of the link between two."""
         for ends, direction in itertools.product(LINKS, (0, 1)):
-            if site in ends:
+            if set(sites) <= set(ends):
                 self.wan.set("-".join(ends), direction, loss=loss)
 
     def connect(self, host, address):
@@ -77,7 +78,7 @@ class Sites(world.Cities):
 class World:
     def __init__(self, sites):
         self.sites = sites
-        self.hosts, self.guests, self.timer = [], [], None
+        self.hosts, self.guests, self.workers, self.timer = [], [], [], None
 
     def install(self, name, site):
         self.hosts.append(self.sites.installed(name, f"{SITES[site]}.{10 + len(self.sites.hosts)}"))
@@ -96,30 +97,36 @@ class World:
             host.run(f"distcloud join {token} --site {host.site}", seconds=PATIENCE)
         self.healthy()
 
-    def configure(self, host, *lines):
-        """The section comes last."""
-        host.run(f"grep -qFx '[server access]' {CONFIG} || echo '[server access]' >>{CONFIG}; "
-                 f"printf '%s\\n' {' '.join(map(repr, lines))} >>{CONFIG}")
-        self.restart(host, "access")
+    def configure(self, host, name, *lines):
+        """Adds lines to a server's section."""
+        section = f"[server {name}]\n"
+        before, _, after = host.run(f"cat {CONFIG}").partition(section)
+        host.write(CONFIG, before + section + "".join(f"{line}\n" for line in lines) + after)
 
     def serve_nfs(self, host):
-        self.configure(host, "nfs = yes", f"nfs_clients = {SITES[host.site]}.0/24")
+        self.configure(host, "access", "nfs = yes", f"nfs_clients = {SITES[host.site]}.0/24")
+        self.restart(host, "access")
 
     def serve_nbd(self, host):
-        self.configure(host, "nbd = yes")
+        self.configure(host, "access", "nbd = yes")
+        self.restart(host, "access")
 
-    def restart(self, host, name):
+    def restart(self, host, name, how="TERM"):
         """As `systemctl reload` does for an access server, and `systemctl restart` for the others."""
         if name == "access":
             host.run("distcloud-access --reload $(cat /run/distcloud/access.pid)", seconds=PATIENCE)
             return
         owner = host.run(f"stat -c '--reuid %u --regid %g' /proc/$(cat /run/distcloud/{name}.pid)").strip()
-        host.stop(name)
+        host.stop(name, how)
         start = START.format(name).replace(name, name.rstrip("0123456789"), 1)     # the program of core2 is that of core
         host.run(f"setsid setpriv {owner} --clear-groups {start}")
 
     def status(self):
         return self.hosts[0].json("status")
+
+    def blocks_of(self, path):
+        """{core server: how many it has}"""
+        return {row["server"]: row["blocks"] or 0 for row in self.hosts[0].json(f"file show {path}")["blocks"]}
 
     def wait(self, what, condition, every=1):
         """A guest that fails meanwhile ends it."""
@@ -141,6 +148,10 @@ class World:
         self.guests.append(guest)
         return guest
 
+    def parents(self):
+        """The directories that have guests."""
+        return sorted({guest.parent for guest in self.guests})
+
     def make_local(self, guest):
         self.hosts[0].run(f"distcloud durability set --yes {guest.directory} local --lag {LAG}s", seconds=PATIENCE)
         guest.is_local = True
@@ -151,7 +162,15 @@ class World:
             self.timer.schedule(guest)
         self.timer.begin()
 
+    def begin_worker(self, worker):
+        """From now on check() reports its failure."""
+        self.workers.append(worker)
+        worker.begin()
+        return worker
+
     def check(self):
+        for worker in self.workers:
+            worker.check()
         for guest in self.guests:
             if not guest.has_crashed:
                 guest.check()

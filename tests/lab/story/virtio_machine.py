@@ -110,6 +110,7 @@ class VirtioMachine:
         self.name, self.qemu = name, Qemu(host, name, drives)
         self.processor = threading.Lock()       # whoever else has it stops the guest
         self.submitted = [0] * len(drives)
+        self.is_abandoned = False       # QEMU runs on, but nobody waits for its requests
         self.qemu.ask(f"memset {BALLAST_AT} {BALLAST} 1")
         for disk in range(len(drives)):
             device, port = 1 << 31 | (FIRST_SLOT + disk) << 11, port_of(disk)
@@ -141,16 +142,20 @@ class VirtioMachine:
         self.ask(*commands, store(memory, descriptors), f"writew {memory + AVAILABLE + 2} {self.submitted[disk]}",
                  f"outw {port_of(disk) + NOTIFY} 0")
 
+    def wait_idle(self, disk):
+        pause = 0.003
+        while not self.is_abandoned:
+            time.sleep(pause)
+            if int(self.ask(f"readw {memory_of(disk) + USED + 2}")[0], 0) == self.submitted[disk]:
+                return
+            pause = min(pause * 2, 0.1)
+        raise Failure(f"{self.name} on {self.qemu.host.name} is abandoned")
+
     def do(self, disk, requests):
         """Up to seven requests at once, however long they take. Returns the data of the reads."""
         self.submit(disk, requests)
-        memory, pause = memory_of(disk), 0.003
-        while True:
-            time.sleep(pause)
-            if int(self.ask(f"readw {memory + USED + 2}")[0], 0) == self.submitted[disk]:
-                break
-            pause = min(pause * 2, 0.1)
-        slots = [(memory + SLOTS + n * SLOT, request) for n, request in enumerate(requests)]
+        self.wait_idle(disk)
+        slots = [(memory_of(disk) + SLOTS + n * SLOT, request) for n, request in enumerate(requests)]
         answers = self.ask(*(f"readb {slot + 16}" for slot, _ in slots),
                            *(f"b64read {slot + SECTOR} {request.data}" for slot, request in slots if request.kind == READ))
         for (kind, offset, _), status in zip(requests, answers):
