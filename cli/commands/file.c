@@ -51,6 +51,21 @@ static void add_blocks(struct ctl *c, const struct status_server *server, struct
 	FIELD_SET(row, bytes, bytes);
 }
 
+/* The highest block numbers are those of the intent log and the attribute record. */
+static void print_stale_range(const struct stale_range *r)
+{
+	printf("stale:          ");
+	if (r->first >= BLOCK_LOG)
+		printf("%s", r->last == BLOCK_LOG ? "its intent log" : "its size and times");
+	else if (r->last >= BLOCK_LOG && r->first == 0)
+		printf("any block");
+	else if (r->last >= BLOCK_LOG)
+		printf("blocks from %" PRIu64 " on", r->first);
+	else
+		printf("blocks %" PRIu64 " to %" PRIu64, r->first, r->last);
+	printf(" in %s\n", r->site);
+}
+
 static void print_list(const char *label, const struct text_list *list)
 {
 	printf("%-16s", label);
@@ -86,10 +101,12 @@ static void print_data(const struct regular_file *file)
 		printf("loss accepted:  in epoch %" PRIu64 "\n", file->loss_accepted_in_epoch);
 	else if (file->has.loss_accepted_in_epoch)
 		printf("loss accepted:  when it is recovered next\n");
-	if (file->stale_runs.n == 0)
+	if (file->stale_runs.n == 0 && file->stale_servers.n == 0)
 		printf("stale:          no block\n");
 	FOR_EACH_IN(r, &file->stale_runs)
-		printf("stale:          blocks %" PRIu64 " to %" PRIu64 " in %s\n", r->first, r->last, r->site);
+		print_stale_range(r);
+	for (size_t i = 0; i < file->stale_servers.n; i++)
+		printf("stale:          any block on core server %" PRIu64 "\n", file->stale_servers.at[i]);
 	if (file->holder)
 		printf("                by the catalog; its writer may know of more, which status counts\n");
 }
