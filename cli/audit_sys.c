@@ -112,13 +112,10 @@ static const char *login_user(void)
 /* A token is also recognized where it does not belong (trap U2). */
 static bool is_secret(const struct ctl *c, const struct command *command, const char *word)
 {
-	const char *value = strchr(word, '=');
-	struct token token;
-
 	for (char **argument = c->arguments; command->secret_arguments && *argument; argument++)
 		if (*argument == word)
 			return true;
-	return token_parse(value ? value + 1 : word, &token) == 0;
+	return token_is_within(word);
 }
 
 bool audit_start(const struct ctl *c, const struct command *command, char *const *words)
@@ -134,7 +131,8 @@ bool audit_start(const struct ctl *c, const struct command *command, char *const
 	f = open_memstream(&text, &len);
 	CHECK(f);
 	fprintf(f, "started %s uid=%u cwd=%s config=%s:", login_user(), getuid(),
-	        getcwd(directory, sizeof(directory)) ? quoted(directory) : "-", quoted(c->config_path));
+	        getcwd(directory, sizeof(directory)) ? quoted(directory) : "-",
+	        token_is_within(c->config_path) ? "[secret]" : quoted(c->config_path));
 	for (; *words; words++)
 		fprintf(f, " %s", is_secret(c, command, *words) ? "[secret]" : quoted(*words));
 	CHECK(fclose(f) == 0);

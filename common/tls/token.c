@@ -90,6 +90,14 @@ int token_parse(const char *text, struct token *out)
 	return take_hints(bytes + HEAD_BYTES, len - 4 - HEAD_BYTES, out) ? 0 : ERR_CORRUPT;
 }
 
+bool token_is_within(const char *text)
+{
+	for (const char *at = text; (at = strstr(at, PREFIX)); at += PREFIX_BYTES)
+		if (strspn(at + PREFIX_BYTES, digits) * 6 > TLS_FINGERPRINT_BYTES * 8)
+			return true;
+	return false;
+}
+
 void token_hash(const uint8_t secret[TOKEN_SECRET_BYTES], uint8_t out[TOKEN_HASH_BYTES])
 {
 	CHECK(EVP_Digest(secret, TOKEN_SECRET_BYTES, out, NULL, EVP_sha256(), NULL));

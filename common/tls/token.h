@@ -32,6 +32,7 @@ struct join_request {
 
 void token_format(const struct token *t, char out[TOKEN_TEXT_BYTES]);
 MUST_CHECK int token_parse(const char *text, struct token *out); /* -EINVAL: it is none; ERR_CORRUPT */
+bool token_is_within(const char *text); /* or enough of one to reach into its secret */
 void token_hash(const uint8_t secret[TOKEN_SECRET_BYTES], uint8_t out[TOKEN_HASH_BYTES]);
 
 /* Returns the length. */

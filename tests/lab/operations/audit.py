@@ -115,7 +115,7 @@ def secrets(cluster):
     token = re.search(r"dc1\.\S+", cluster.distcloud("invite"))[0]
     wait_for_order(cluster, r'.*: invite {"valid_ms":\d+}')
     for words in (("join", token[:-3]), ("catalog", "rejoin", token[1:]), ("project", "remove", token),
-                  ("invite", f"--project={token}")):
+                  ("invite", f"--project={token}"), ("project", "remove", f" {token}\r"), ("rebuild", "resume", "--config", token)):
         started, finished = lines_of(cluster, *words)
         expect(started.endswith(" [secret]") and token[8:-8] not in started + finished, started)
     expect(not any(token[8:-8] in server.log_tail(100000) for server in cluster.servers), "a server logs the token")
