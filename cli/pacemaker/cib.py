@@ -3,6 +3,7 @@
 from xml.etree.ElementTree import Element, SubElement
 
 FENCE_AGENT, GUEST_AGENT = "fence_distcloud", "distcloud-guest"
+FENCE_DEVICE = "distcloud-fencing"
 START_SECONDS = 120
 PROPERTIES = {
     "stonith-enabled": "true",
@@ -48,7 +49,7 @@ def additions(guest: str, definition: str, takeover_seconds: int) -> Element:
     """The fence device, the guest and its rule. Their ids are fixed, so merging them again changes nothing."""
     configuration = Element("configuration")
     resources = SubElement(configuration, "resources")
-    add_primitive(resources, {"id": "distcloud-fencing", "class": "stonith", "type": FENCE_AGENT},
+    add_primitive(resources, {"id": FENCE_DEVICE, "class": "stonith", "type": FENCE_AGENT},
                   {"pcmk_host_check": "none", "pcmk_reboot_action": "off", "pcmk_action_limit": "-1", "pcmk_off_retries": "1"},
                   {"failure-timeout": "60s"}, {"monitor": 20})
     add_primitive(resources, {"id": resource_id(guest), "class": "ocf", "provider": "distcloud", "type": GUEST_AGENT},

@@ -141,8 +141,10 @@ static enum ctl_exit run(struct ctl *c, const char *first UNUSED)
 	conf.text = arena_printf(ctl_arena(), "%s}\n", conf.text);
 	if (c->json)
 		return PRINT_JSON(corosync_conf, &conf);
-	fputs(conf.text, stdout);
-	return CTL_OK;
+	if (fputs(conf.text, stdout) >= 0 && fflush(stdout) == 0)
+		return CTL_OK;
+	fail("corosync.conf cannot be written: %s; do not use that file", err_text(-errno));
+	return CTL_FAILED;
 }
 
 const struct command command_ha_corosync_conf = {

@@ -15,6 +15,8 @@ UNFENCED = {
     "devices/shmem": "it shares memory with the host",
     "devices/memory/source/path": "it has persistent memory on the host",
     "devices/tpm": "the state of its TPM is on the host",
+    "os/loader[@type='pflash'][@readonly='no']": "its firmware is writable",
+    "devices/disk/transient": "a disk is transient, so its overlay would be left behind",
     "{*}commandline": "it has arguments for QEMU, which may name any disk",
 }
 
@@ -81,6 +83,11 @@ class Definition:
         """Their paths on the mount, also if the guest reaches them by NBD."""
         return [path_of(source) or "" for disk in self.disks if disk.find("readonly") is None
                 for source in sources(disk)[:1]]
+
+    def layered_images(self) -> list[tuple[str, str]]:
+        """The path and format of each image whose header can name further files."""
+        return [(path_of(source) or "", driver.attrib["type"]) for disk in self.disks for source in sources(disk)[:1]
+                for driver in disk.findall("driver[@type]") if driver.get("type") != "raw"]
 
     def objections(self) -> Iterator[str]:
         for disk in self.disks:

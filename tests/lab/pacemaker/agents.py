@@ -46,6 +46,7 @@ def votes(host):
     for names, why in (("st1 st9", "no machine is called st9"), ("st1 st1", "named twice"), ("st1", "needs 2 to 32"),
                        ("st1 st2 st4", "as many in each")):
         host.says(f"distcloud ha corosync-conf {names}", why, well=(2,))
+    host.says("distcloud ha corosync-conf >/dev/full", "cannot be written", well=(2,))
 
 
 def refusals(host):
@@ -61,6 +62,16 @@ def refusals(host):
     host.run(f"rm web.xml; {agent} stop; {agent} monitor", (7,))
     host.says("distcloud ha protect 'a b'", "virsh domrename", well=(2,))
     host.says("distcloud ha protect web", "high-availability.md", well=(2,))
+
+
+def hidden_files(host):
+    """Only the image's header names them. The last image passes, so that libvirt is asked next."""
+    host.write("/root/web.xml", "<domain><name>web</name><devices><disk><driver type='qcow2' error_policy='stop'/>"
+               f"<source file='{IMAGES}/top.qcow2'/></disk></devices></domain>")
+    host.run(f"truncate -s 4M /srv/local.raw {IMAGES}/base.raw")
+    for options, words in (("-b /srv/local.raw -F raw", "uses /srv/local.raw"), ("-o data_file=/srv/local.raw", "uses /srv/local.raw"),
+                           ("-b base.raw -F raw", "virsh")):
+        host.says(f"qemu-img create -q -f qcow2 {options} {IMAGES}/top.qcow2 4M; distcloud-ha start web web.xml", words, well=(2,))
 
 
 def fencing(asker, holder):
@@ -89,6 +100,7 @@ def test(cities):
         ElementTree.fromstring(first.run(command))
     votes(first)
     refusals(first)
+    hidden_files(first)
     fencing(first, fourth)
 
 

@@ -160,7 +160,9 @@ def administration(ha):
         other = "--scope resources --xml-text '<primitive id=\"other\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/>'"
         ha.first.says(f"virsh detach-disk --config web vdb; cibadmin --create {other}; distcloud ha protect web",
                       "cannot fence: other", well=(2,))
-        ha.first.run(f"cibadmin --delete {other}; distcloud ha protect web")
+        ha.first.says(f"cibadmin --delete {other}; echo notes >/datastore/vm/web/web.xml; distcloud ha protect web",
+                      "would be overwritten", well=(2,))
+        ha.first.run("rm /datastore/vm/web/web.xml; distcloud ha protect web")
 
 
 # Local durability comes last, since it may lose commits.
