@@ -19,7 +19,7 @@ static void print_speed(const struct status_moves *moves)
 
 static void print_spread(const struct status_moves *moves)
 {
-	printf("moves:    %" PRIu64 " files will be spread over core servers that were added",
+	printf("moves:    %" PRIu64 " files will be spread anew, since the disks or the policy have changed",
 	       moves->files_to_spread);
 	if (moves->rebalance == REBALANCE_OFF) {
 		puts("; stopped, distcloud rebalance start continues");
