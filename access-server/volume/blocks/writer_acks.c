@@ -2,7 +2,7 @@
  *
  * Invariants (traps A5, A6, A8):
  * - `durable` only grows, except for a replica that shows less than it had: nothing that this one has of
- *   the file counts until it is proven again (repair.c);
+ *   the file counts until it is proven again (proof.c);
  * - a gap is filled from the records kept, or the replica becomes stale; a replica that is ahead is never
  *   repaired: the file becomes unclean, and the next grant decides by rank. */
 #include "access-server/volume/blocks/writer.h"

@@ -316,7 +316,7 @@ void rec_decide(struct recovery *r)
 	r->phase = REC_COPY;
 	r->turn.fire = on_turn;
 	rec_progress(r);
-	/* Servers that answer later take no part, and are proven afterwards (repair.c). */
+	/* Servers that answer later take no part, and are proven afterwards (proof.c). */
 	for (unsigned k = 0; k < r->servers; k++) {
 		rpc_cancel(r->server[k].rpc);
 		r->server[k].rpc = NULL;

@@ -4,7 +4,7 @@
  * The holder of the exclusive lease does this, while no replica of the file lags except the one that
  * leaves: that one may be on a dead server. Each core server of the new place is sealed, its blocks are
  * listed and compared, and what differs is copied, again and again until little differs. Then the server
- * is told that it is complete except for these blocks (as repair.c does when it proves a server). From its
+ * is told that it is complete except for these blocks (as proof.c does when it proves a server). From its
  * last listing on, every block that is written is noted; the release says which these are. So three
  * replicas count for each block all the time, or two for one that was written in the last moments.
  *

@@ -61,7 +61,7 @@ struct peer {
 	} moves;
 	struct vol_timer ask_timer;     /* then writes that wait for space try again, and ask for it */
 	struct vol_timer compare_timer; /* tells the server how much promised space is still needed here */
-	unsigned proofs;       /* for how many files it is being proven (repair.c) */
+	unsigned proofs;       /* for how many files it is being proven (proof.c) */
 };
 
 struct peer *peer_get(struct volume *v, server_id_t id);
