@@ -221,4 +221,6 @@ enum leaseless_bug {
 	VOLUME_BUG_KEEPS_TRIPLES, /* R6: the usual list of four copies is never narrowed */
 	VOLUME_BUG_STAYS_SINGLE, /* F7: one replica stays a quorum when its neighbour is back */
 	VOLUME_BUG_PROOF_NEEDS_ROOM, /* R8: a new disk is not filled until the other room is back */
+	VOLUME_BUG_SEAL_WAITS_FENCED, /* R10: a new disk waits while a fenced server refuses its seal */
+	VOLUME_BUG_COPIES_TO_FENCED, /* R10: each copy of a block goes to the fenced server first */
 };
