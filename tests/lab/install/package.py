@@ -23,6 +23,7 @@ FIRST_PACKAGE, WITHOUT_LEVELS = "8171c3a", "4a15d32"
 PREVIOUS = sys.argv[3] if len(sys.argv) > 3 else FIRST_PACKAGE
 FULL_STOP = "needs one full stop"
 DIRECTORIES = "/etc/distcloud /var/lib/distcloud /var/lib/distcloud/hint /srv/distcloud"
+TIMERS = "/etc/systemd/system/timers.target.wants"
 SERVERS = "cat /run/distcloud@*.pid; pgrep -o -x distcloud-hint; pgrep -o -x distcloud-core"
 
 
@@ -108,7 +109,11 @@ class Upgrader(Follower):
         self.restart_as_told()
 
     def go_back(self, m):
+        m.run(f"mkdir -p {TIMERS}; ln -s /lib/systemd/system/distcloud-backup.timer {TIMERS}")
         said = self.install_over_servers(m, self.old)
+        has_backups = "distcloud-backup.service" in m.run("dpkg -L distcloud")
+        expect(("makes no nightly backups" in said) != has_backups, f"going back:\n{said}")
+        m.run(f"rm {TIMERS}/distcloud-backup.timer")
         if PREVIOUS == FIRST_PACKAGE:
             restarts = re.findall("^  (systemctl restart .*)", said, re.M)
             expect("--finish" in said and "new protocol" not in said and len(restarts) == 3, f"going back:\n{said}")
