@@ -5,6 +5,7 @@
 #include "common/net/net.h"
 #include "common/wire/senders.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 
 #define ANSWER_WITHIN_MS 3000
@@ -45,6 +46,17 @@ static void on_stopped(void *ctx UNUSED)
 {
 }
 
+/* `own` is an IP address or NULL, and `addr` has a port. */
+static bool families_differ(const char *own, const char *addr)
+{
+	char host[TOKEN_ADDR_BYTES];
+	struct in6_addr ip;
+	uint16_t port;
+
+	return own && config_split_address(addr, host, sizeof(host), &port) == 0 &&
+	       inet_pton(strchr(own, ':') ? AF_INET : AF_INET6, host, &ip) == 1;
+}
+
 static void ask_once(const struct net_config *config, const char *addr, struct question *q)
 {
 	static const struct net_ops ops = {.recv = on_recv, .refused = on_refused};
@@ -52,6 +64,12 @@ static void ask_once(const struct net_config *config, const char *addr, struct q
 	uv_loop_t loop;
 
 	*q = (struct question){.refused = "no answer: it does not run, or a firewall blocks that TCP port"};
+	if (families_differ(config->bind_addr, addr)) {
+		snprintf(q->refused, sizeof(q->refused),
+		         "%s cannot reach it: give --address an IPv%c address of this machine",
+		         config->bind_addr, addr[0] == '[' ? '6' : '4');
+		return;
+	}
 	if (uv_loop_init(&loop) < 0)
 		return;
 	if (net_new(&net, &loop, config, &ops, q) == 0) {

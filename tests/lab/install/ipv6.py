@@ -48,10 +48,17 @@ def wrong_addresses_are_refused(host):
     host.is_clean()
 
 
+def other_family_is_refused(host, token):
+    host.run("ip addr add 192.0.2.5/24 dev eth0")
+    host.says(f"distcloud --timeout 1s join {token} --address 192.0.2.5", "give --address an IPv6 address", well=FAILED)
+    host.run("ip addr del 192.0.2.5/24 dev eth0")
+
+
 def set_up(cities):
     first, second, third = (machine(cities, *m) for m in (("h1", FIRST), ("k1", SECOND), ("n1", THIRD)))
     wrong_addresses_are_refused(first)
     tokens = tokens_in(first.says("distcloud bootstrap --page 2001:db8:1:1::/64", f"http://[{FIRST}]:7280/"))
+    other_family_is_refused(second, tokens[0])
     second.says(f"distcloud join {tokens[0]} --nfs 2001:db8:9::/64", "will commit about")
     third.run(f"distcloud join {tokens[1]} --advertise n1.example --site far")
     first.healthy(9)
