@@ -51,16 +51,19 @@ def votes(host):
 
 def refusals(host):
     disks = "".join(f"<disk>{inside}<target dev='vd{chr(97 + n)}'/></disk>" for n, (inside, _) in enumerate(DISKS))
-    host.write("/root/web.xml", "<domain><name>web</name><os><nvram>/srv/VARS.fd</nvram></os>"
-               f"<devices>{disks}<hostdev/><tpm/></devices></domain>")
+    host.write("/root/web.xml", "<domain><name>web</name><os><nvram>/srv/VARS.fd</nvram>"
+               "<loader type='pflash' readonly='no'>/srv/CODE.fd</loader></os>"
+               f"<devices>{disks}<disk><transient/></disk><hostdev/><tpm/></devices></domain>")
     agent = f"OCF_RESKEY_guest=web OCF_RESKEY_definition=/root/web.xml {GUEST_AGENT}"
-    said = host.says(f"ln -s /srv/a.img {IMAGES}/link.img; {agent} start", "UEFI", "passed through", "TPM", well=(1,))
+    said = host.says(f"ln -s /srv/a.img {IMAGES}/link.img; {agent} start", "UEFI", "passed through", "TPM",
+                     "firmware is writable", "a disk is transient", well=(1,))
     for n, (inside, why) in enumerate(DISKS):
         about = "".join(line for line in said.splitlines() if f"disk vd{chr(97 + n)}" in line)
         expect(why in about if why else not about, f"for {inside} it says: {about}")
     host.says(f"chmod 666 web.xml; {agent} start", "others than root can change", well=(1,))
     host.run(f"rm web.xml; {agent} stop; {agent} monitor", (7,))
     host.says("distcloud ha protect 'a b'", "virsh domrename", well=(2,))
+    host.says("distcloud ha protect distcloud-fencing", "the name of the fence device", well=(2,))
     host.says("distcloud ha protect web", "high-availability.md", well=(2,))
 
 
