@@ -7,7 +7,7 @@
 	X(NUMBER, keep_s, DOC("0: it is off")) \
 	X(NUMBER, bytes) \
 	X(LIST(trash_entry), entries) \
-	X(LIST(trash_omission), given_up, OPTIONAL, DOC("what has gone before its time, for lack of room"))
+	X(LIST(trash_omission), given_up, OPTIONAL, DOC("what has gone before its time, for lack of space"))
 SCHEMA(trash_listing, TRASH_LISTING_FIELDS);
 
 static void print_sum(const char *head, uint64_t entries, uint64_t bytes, uint64_t keep_s)
