@@ -5,6 +5,7 @@
  * It is warm again when some time and some jobs have passed without one. */
 #include "common/kv/kv_fetch_uv.h"
 
+#include <pthread.h>
 #include <sys/resource.h>
 #include <utlist.h>
 
@@ -43,6 +44,7 @@ static void run_jobs(void *arg)
 	struct kv_fetch_threads *t = self->all;
 	struct kv *reader = kv_new_reader(t->lmdb, &self->lookups);
 
+	(void)pthread_setname_np(pthread_self(), "fetch");
 	uv_mutex_lock(&t->lock);
 	while (!t->stop) {
 		struct kv_job *job = take_job(t);

@@ -39,6 +39,10 @@ def put_programs(host, bindir):
         host.run(f"mv /tmp/{name} $(command -v {name})")
 
 
+def is_readable(host, path):
+    return bool(host.run(f"cat '{path}' >/dev/null 2>&1 && echo readable", (0, 1)))
+
+
 class Story(Chapters):
     named_at = None
 
@@ -183,7 +187,7 @@ class Story(Chapters):
             self.wait("the rebuild", is_rebuilt)
         expect("three copies in three sites" in self.type(first, "distcloud status | grep -v '^ '"), "a copy is missing")
         expect(self.blocks_on(11, disks) >= lost + others, "the site's other disk lacks blocks")
-        self.type(first, f"distcloud disk remove --yes {SECOND_DISK}")
+        self.type(first, f"distcloud disk remove --yes {SECOND_DISK}; distcloud policy set --rebuild-after 1h")
 
     def delete_and_rebuild(self):
         """One guest lies in the trash during the rebuild. Another runs on while it is deleted, and is a clone's origin."""
@@ -194,6 +198,7 @@ class Story(Chapters):
         with self.deleted(web):
             self.rebuild()
             self.timer.goes_on()
+        expect(self.blocks_on(11, web.paths()), "the rebuild has left out the guest in the trash")
         self.start_again(web)
         self.night()
         self.backups.replace(*self.named("shop"))
@@ -245,7 +250,7 @@ class Story(Chapters):
         there = host.run(f"find {guest.directory}/.snapshots -type f").split()
         for name, digests in guest.deleted.items():
             for path, wanted in zip(guest.paths(name), digests):
-                if path in there and host.run(f"cat {path} >/dev/null 2>&1 && echo readable", (0, 1)):
+                if path in there and is_readable(host, path):
                     expect(digest(*read(host, path)).content == wanted.content, f"{path} is back, with another content")
             if set(guest.paths(name)) & set(there):
                 host.run(f"rm -r {guest.directory}/.snapshots/{name}")
@@ -261,7 +266,8 @@ class Story(Chapters):
                 host.run(f"rm -rf {guest.directory}/.snapshots/{name}")
                 continue
             restored = map(digest, read(host, *guest.paths(name)))
-            guest.snapshots[name] = [wanted._replace(size=now.size) for wanted, now in zip(digests, restored)]
+            guest.snapshots[name] = [wanted if path in there else wanted._replace(size=now.size)
+                                     for path, wanted, now in zip(guest.paths(name), digests, restored)]
 
     def restore(self):
         """All hint servers lose their directories under running guests. The source is a core server's image."""
@@ -287,11 +293,13 @@ class Story(Chapters):
             self.type(host, f"distcloud catalog rejoin {first.invite()}")
         voters = [host.run(f"sed -n 's/^hint = //p' {CONFIG}").split()[0] for host in others]
         self.type(first, f"distcloud vote add {' '.join(voters)}")
-        findings = {line.split()[0] for line in self.type(first, f"grep -v '^#' {report}", (0, 1)).splitlines()}
+        lines = self.type(first, f"grep -v '^#' {report}", (0, 1)).splitlines()
+        findings = {word for line in lines for word in line.split()[0].split(",")}
         expect(findings <= {"found", "deleted", "damaged", "size", "trash"}, f"with all disks, the report has {findings}")
         found = {}
         for path in first.run("find /datastore -path '*/lost+found/*' -type f").splitlines():
-            found.setdefault(digest(*read(first, path)).content, []).append(path)
+            if is_readable(first, path):    # a snapshot that was pruned after the catalog backup may not be
+                found.setdefault(digest(*read(first, path)).content, []).append(path)
         for guest in self.guests:
             self.put_snapshots_back(first, guest, found)
         self.start_elsewhere(self.guests)
@@ -309,7 +317,8 @@ class Story(Chapters):
             self.hosts[0].run(f"distcloud snapshot schedule {guest.directory} --every hour --keep {KEEP}", (1,))    # it has no timer
         self.for_all(lambda guest: self.timer.run_schedule(guest, self.hosts[1], self.hosts[2]))
         self.wait("status to be content with the schedules",
-                  lambda: not any(check["code"].startswith("schedule") for check in self.status()["checks"]))
+                  lambda: not any(check["code"].startswith("schedule")
+                                  for check in self.status().get("checks", [{"code": "schedule"}])))
 
 
 def test(sites):

@@ -1,5 +1,5 @@
-"""A cold index. The story's indexes are tiny and would stay in memory, so a thread keeps taking them out of the page cache,
-and the core servers get a small cache of their own."""
+"""A cold index. The story's indexes are tiny and would stay in memory, so a thread keeps taking them out of the page cache.
+The core servers also cache little of their journals."""
 
 import contextlib
 import ctypes
@@ -63,6 +63,11 @@ class Evictor(Worker):
                         evict_index(pid)
 
 
+def all_scrubs(world, condition):
+    rows = world.hosts[0].json("scrub status")
+    return bool(rows) and all(row["answered"] and condition(row) for row in rows)
+
+
 def make_cold(world):
     """From here to the story's end. Each core server starts anew, every second one after a kill, and has to read its index
     from the disk while the guests commit and all snapshots are read."""
@@ -75,9 +80,9 @@ def make_cold(world):
         world.healthy()
     before = {(host, pid): faults_beside_loop(pid) for host in world.hosts for pid in core_servers(host)}
     expect(len(before) == sum(server["kind"] == "core" for server in world.status()["servers"]), "a core server is not found")
+    world.wait("all core servers", lambda: all_scrubs(world, lambda row: True))
     world.type(world.hosts[0], "distcloud scrub")
-    world.wait("the scrub", lambda: all(row["answered"] and row["blocks_scrubbed"] and not row["running"]
-                                        for row in world.hosts[0].json("scrub status")))
+    world.wait("the scrub", lambda: all_scrubs(world, lambda row: row["blocks_scrubbed"] and not row["running"]))
     world.chapter_ends("cold")
     faults = [(host.name, faults_beside_loop(pid) - earlier) for (host, pid), earlier in before.items()]
     say(f"the core servers have waited for pages of their indexes: {faults}")

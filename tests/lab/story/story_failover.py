@@ -63,7 +63,7 @@ def has_started(guest, node):
     try:
         guest.start(node)
     except Failure as e:
-        expect('" lock' in str(e), str(e))
+        expect(any(words in str(e) for words in ('" lock', "has locked it", "writer by NBD")), str(e))
         say(str(e))
         return False
     return True
@@ -81,9 +81,9 @@ def protected(world, guests, nodes):
 def only_seems_lost(world, manager, host):
     """The manager no longer hears a host that the datastore serves."""
     host.firewall("icmp type echo-request drop")
-    world.wait("the fence agent's answer", lambda: manager.refusals or manager.restarted)
+    world.wait("the fence agent's answer", lambda: manager.restarted or any("holds locks" in said for said in manager.refusals))
     host.firewall()
-    expect(not manager.restarted and "holds locks" in manager.refusals[0], f"{host.name} counts as fenced: {manager.refusals}")
+    expect(not manager.restarted, f"{host.name} counts as fenced: {manager.refusals}")
 
 
 def end_old_machines(manager):

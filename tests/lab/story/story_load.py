@@ -35,11 +35,12 @@ def figures(world):
     for host in world.hosts:
         for name, program in PROCESSES.items():
             said = host.run(f"cd /proc/$(pgrep -x {program}); ls fd | wc -l; ls task | wc -l; "
-                            "cat task/*/comm 2>&1 | grep -x net | wc -l; grep -E '^Rss(Anon|Shmem)' status").split()
-            descriptors, threads, senders = map(int, said[:3])
+                            "for name in net fetch; do cat task/*/comm 2>&1 | grep -x $name | wc -l; done; "
+                            "grep -E '^Rss(Anon|Shmem)' status").split()
+            descriptors, threads, senders, fetchers = map(int, said[:4])
             found[host.name, name, "descriptors"] = descriptors - senders   # up to four start when needed, with one each
-            found[host.name, name, "threads"] = threads
-            found[host.name, name, "resident KiB"] = sum(map(int, said[4::3]))
+            found[host.name, name, "threads"] = threads - fetchers      # up to 64 start once a page of the index is cold
+            found[host.name, name, "resident KiB"] = sum(map(int, said[5::3]))
     for server in status["servers"]:
         which, shown = (world.hosts[server["id"] // 10 - 1].name, server["kind"]), world.hosts[0].json(f"server show {server['id']}")
         if not shown:

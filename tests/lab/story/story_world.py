@@ -126,7 +126,7 @@ class World:
 
     def blocks_of(self, path):
         """{core server: how many it has}"""
-        return {row["server"]: row["blocks"] or 0 for row in self.hosts[0].json(f"file show {path}")["blocks"]}
+        return {row["server"]: row["blocks"] or 0 for row in self.hosts[0].json(f"file show {path}").get("blocks", ())}
 
     def wait(self, what, condition, every=1):
         """A guest that fails meanwhile ends it."""

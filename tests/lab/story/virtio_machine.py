@@ -15,6 +15,7 @@ import time
 from cluster import Failure, wait_for
 from qemu import Qmp
 
+HANGS_AFTER = 1800  # seconds; longer than any outage of a story
 SECTOR = 512
 READ, WRITE, FLUSH, WRITE_ZEROES = 0, 1, 4, 13
 FEATURES = 1 << 9 | 1 << 14     # a write cache with flushes; writing zeros
@@ -143,8 +144,10 @@ class VirtioMachine:
                  f"outw {port_of(disk) + NOTIFY} 0")
 
     def wait_idle(self, disk):
-        pause = 0.003
+        pause, end = 0.003, time.monotonic() + HANGS_AFTER
         while not self.is_abandoned:
+            if time.monotonic() > end:
+                raise Failure(f"a request of {self.name} on {self.qemu.host.name} has hung for {HANGS_AFTER} s")
             time.sleep(pause)
             if int(self.ask(f"readw {memory_of(disk) + USED + 2}")[0], 0) == self.submitted[disk]:
                 return
@@ -152,7 +155,7 @@ class VirtioMachine:
         raise Failure(f"{self.name} on {self.qemu.host.name} is abandoned")
 
     def do(self, disk, requests):
-        """Up to seven requests at once, however long they take. Returns the data of the reads."""
+        """Up to seven requests at once. Returns the data of the reads."""
         self.submit(disk, requests)
         self.wait_idle(disk)
         slots = [(memory_of(disk) + SLOTS + n * SLOT, request) for n, request in enumerate(requests)]
