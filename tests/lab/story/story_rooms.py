@@ -55,7 +55,7 @@ class Rooms(Chapters):
         for path in (path for guest in self.guests for path in guest.paths()):
             shown = self.hosts[0].json(f"file show {path}")
             expect(sorted(shown["sites"]) == sorted(ROOMS * 2), f"{path} is not twice in each room: {shown}")
-            expect(sum(map(bool, self.blocks_of(path).values())) == 4, f"four servers do not have blocks of {path}: {shown}")
+            self.wait(f"four servers to report blocks of {path}", lambda: sum(map(bool, self.blocks_of(path).values())) == 4)
 
     def switch_to_four(self):
         """One guest lies in the trash meanwhile."""
