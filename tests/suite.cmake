@@ -48,8 +48,9 @@ endfunction()
 
 # dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).
 # PLANTS: some of its tests plant bugs. These run in a second program, NAME_with_bugs.
+# SLOW: `make test` leaves it out.
 function(dc_unit_test name)
-	cmake_parse_arguments(ARG "PLANTS" "" "LIBS;NEEDS" ${ARGN})
+	cmake_parse_arguments(ARG "PLANTS;SLOW" "" "LIBS;NEEDS" ${ARGN})
 	if(NOT TARGET dc_teardown)
 		add_library(dc_teardown OBJECT ${PROJECT_SOURCE_DIR}/tests/unit/teardown.c)
 		target_link_libraries(dc_teardown PRIVATE dc_flags PkgConfig::CRITERION)
@@ -60,7 +61,10 @@ function(dc_unit_test name)
 	else()
 		set(seconds 5)
 	endif()
-	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check quick SECONDS ${seconds} NEEDS ${ARG_NEEDS})
+	if(NOT ARG_SLOW)
+		set(quick quick)
+	endif()
+	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check ${quick} SECONDS ${seconds} NEEDS ${ARG_NEEDS})
 	if(ARG_PLANTS)
 		target_link_libraries(${name} PRIVATE dc_plant_unit dc_plant)
 		dc_with_bugs(${name}_with_bugs ${name})

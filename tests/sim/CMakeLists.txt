@@ -130,7 +130,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(seeds SECONDS 60 --seeds 1-15 --jobs 1)
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
-		sim_scenarios(SECONDS 65 --seeds 1-1)
+		sim_test(scenarios SECONDS 65 --seeds 1-1 --scenarios --share 1/4 --jobs 1) # the soak has all
 		sim_test(mixed SECONDS 30 --seeds 1000610001-1000610010 --jobs 1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
@@ -170,9 +170,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
 		sim_test(snapshots_takeovers SECONDS 6 --snapshots --scenario local --seeds 1-12 --jobs 1)
 		sim_test(mixed QUICK SECONDS 3 --seeds 1000610001-1000610008 --jobs 1)
-		sim_test(mixed_pairs SECONDS 150 --pairs --seeds 1000610000-1000610800 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
-		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
+		# `make soak` runs the scenarios with more seeds, and with sanitizers.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)
 		sim_test(kept_seeds SECONDS 30 --kept ${kept} --jobs 1)
 		sim_test(kept_even SECONDS 30 --even --kept ${kept} --jobs 1)

@@ -1,8 +1,8 @@
 if(NOT DC_SANITIZE)
 	dc_test(tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check quick COMPUTES SECONDS 10 NEEDS pyflakes3)
+		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check COMPUTES SECONDS 10 NEEDS pyflakes3)
 	dc_test(rooms COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)
+		${CMAKE_BINARY_DIR} LABELS tidy check COMPUTES)
 	dc_test(rooms_finds COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms_test.py
 		LABELS tidy COMPUTES)
 	dc_test(format COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/format.py ${CMAKE_SOURCE_DIR}
@@ -19,7 +19,7 @@ if(NOT DC_SANITIZE)
 	dc_test(installed_manual COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/installed_manual.py
 		${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR} LABELS tidy quick COMPUTES)
 	dc_test(problems COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/problems.py ${CMAKE_SOURCE_DIR}
-		LABELS tidy check quick COMPUTES)
+		LABELS tidy check COMPUTES)
 	dc_test(state_names COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/state_names.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(man COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/man.py ${CMAKE_SOURCE_DIR}
