@@ -41,8 +41,9 @@ bool takeover_set(struct cluster *c, const char *path, nsec_t lag, unsigned afte
 
 bool takeover_order(struct cluster *c, uint64_t group)
 {
-	json_t *files =
-		order(c, &take_over, json_pack("{sI si}", "ino", (json_int_t)group, "after", 0), "files");
+	json_t *args = json_pack("{sI sI}", "ino", (json_int_t)group, "after",
+	                         (json_int_t)takeover_last(c, group));
+	json_t *files = order(c, &take_over, args, "files");
 	const bool proposed = files != NULL;
 
 	if (proposed)
