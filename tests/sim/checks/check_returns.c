@@ -108,11 +108,12 @@ static bool is_user(const struct check_returns *r, server_id_t server, uint64_t 
 	return false;
 }
 
+/* A clone may be open before it becomes one of the clients' files. */
 void check_returns_uses(const struct client *cl, uint64_t ino)
 {
 	struct check_returns *r = &cl->c->returns;
 
-	if (!is_clients_file(&cl->c->hist, ino) || is_user(r, cl->n->id, ino))
+	if ((!is_clients_file(&cl->c->hist, ino) && cl->req.op != VOL_OPEN) || is_user(r, cl->n->id, ino))
 		return;
 	r->user = mem_resize(r->user, r->users + 1, sizeof(*r->user));
 	r->user[r->users++] = (struct file_user){cl->n->id, ino};
