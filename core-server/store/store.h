@@ -140,6 +140,8 @@ void store_walk_blocks(struct store *s, file_id_t file, uint64_t first, uint64_t
                        void *ctx);
 /* True if a DELETE with STORE_DELETE_NOTED has removed the file at any time, or if that is not known. */
 bool store_has_deleted(struct store *s, file_id_t file);
+/* True if the file has no record, but is known to have had one. It reads no more than store_get_file(). */
+bool store_had_file(struct store *s, file_id_t file);
 /* First file with a record above `after`; 0 at the end. */
 file_id_t store_next_file(struct store *s, file_id_t after);
 /* The list points into the store, until its next call. */

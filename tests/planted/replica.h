@@ -32,4 +32,5 @@ enum replica_bug {
 	REPLICA_BUG_WARM_OVERTAKES,  /* B17: a request that needs no fetch passes those that wait for theirs */
 	REPLICA_BUG_SEAL_UNORDERED,  /* B17: seals and writes pass one another while they wait for the index */
 	REPLICA_BUG_COLLECTS_FOURTH, /* F4: the collector deletes the fourth copy */
+	REPLICA_BUG_LEFT_IS_NEW,     /* A4: a file that was deleted here is written like a new one */
 };

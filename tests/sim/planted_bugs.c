@@ -598,6 +598,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_BAD_LOG_UNTOLD), BY_SCENARIO("l7-last-copy")},
         {"told-one", "P1: of two fsyncs that wait, one confirms a rename that is lost",
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
+        {"left-is-new", "A4: a server that a file has left acknowledges the writes of its fenced writer",
+         BUGS(REPLICA_BUG_LEFT_IS_NEW), BY_SCENARIO("a4-unsealed")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",

@@ -70,13 +70,22 @@ enum status replica_read_status(struct replica *r, int result)
 	return result == -EAGAIN ? STATUS_BUSY : replica_disk_status(r, result);
 }
 
+static uint64_t catalog_incarnation(const struct replica *r)
+{
+	return r->catalog ? incarnation_of(session_id(r->catalog)) : 0;
+}
+
+bool replica_is_restored(const struct replica *r, file_id_t file)
+{
+	const uint64_t incarnation = catalog_incarnation(r);
+
+	return incarnation > 1 && incarnation_of(file) < incarnation;
+}
+
 /* Trap A19: hint servers from before a restore may still grant leases. */
 static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t epoch)
 {
-	const uint64_t incarnation = r->catalog ? incarnation_of(session_id(r->catalog)) : 0;
-
-	return incarnation > 1 && incarnation_of(file) < incarnation &&
-	       epoch < incarnation_first_epoch(incarnation);
+	return replica_is_restored(r, file) && epoch < incarnation_first_epoch(catalog_incarnation(r));
 }
 
 bool prefetch_begins(struct replica *r, struct prefetch *p)

@@ -30,6 +30,13 @@ static bool fetch_by_number(struct kv *reader, char kind, uint64_t number)
 	return fetch_record(reader, kind, (struct block_key){number, 0}, (struct table_id){0});
 }
 
+/* As index_file() reads it. */
+static void fetch_file_record(struct kv *reader, file_id_t file)
+{
+	if (!fetch_by_number(reader, 'F', file))
+		(void)format_get_deleted(reader, file);
+}
+
 static unsigned fetch_range(struct kv *reader, char kind, struct block_key from, enum key_scope scope,
                             unsigned records)
 {
@@ -63,7 +70,7 @@ static void read_block(struct kv *reader, const void *arg)
 	const unsigned records = job->retained == RETAINED_LATER ? LATER_TABLES_MAX : 1;
 
 	if (job->with_file)
-		(void)fetch_by_number(reader, 'F', job->key.file);
+		fetch_file_record(reader, job->key.file);
 	if (job->with_record && !fetch_block_record(reader, job->key) && !job->for_save)
 		return;
 	read_live_tables(reader, job);
@@ -121,7 +128,7 @@ static void read_list(struct kv *reader, const void *arg)
 		if (job->file)
 			(void)fetch_block_record(reader, (struct block_key){job->file, number});
 		else
-			(void)fetch_by_number(reader, 'F', number);
+			fetch_file_record(reader, number);
 	}
 }
 
@@ -282,7 +289,8 @@ void fetch_removals(struct kv *kv, struct kv_fetch *f, struct removal_job *job)
 
 static void read_file(struct kv *reader, const void *arg)
 {
-	for (const char *kind = "FNP"; *kind; kind++)
+	fetch_file_record(reader, *(const file_id_t *)arg);
+	for (const char *kind = "NP"; *kind; kind++)
 		(void)fetch_by_number(reader, *kind, *(const file_id_t *)arg);
 }
 

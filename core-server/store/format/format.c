@@ -266,6 +266,17 @@ bool format_get_deleted(struct kv *kv, file_id_t id)
 	return bits[id % DELETED_GROUP / 8] >> id % 8 & 1;
 }
 
+bool format_surely_deleted(struct kv *kv, file_id_t id)
+{
+	const struct key k = make_key('G', id / DELETED_GROUP, 0, 0);
+	uint8_t bits[DELETED_GROUP / 8], all = 0xff;
+
+	get_deleted_group(kv, &k, bits);
+	for (size_t i = 0; i < sizeof(bits); i++)
+		all &= bits[i];
+	return all != 0xff && bits[id % DELETED_GROUP / 8] >> id % 8 & 1;
+}
+
 int format_put_deleted(struct kv *kv, file_id_t id)
 {
 	const struct key k = make_key('G', id / DELETED_GROUP, 0, 0);

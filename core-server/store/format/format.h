@@ -25,6 +25,7 @@ MUST_CHECK int format_del_all(struct kv *kv, file_id_t id);
 MUST_CHECK int format_get_dead(struct kv *kv, file_id_t id);
 MUST_CHECK int format_put_dead(struct kv *kv, file_id_t id);
 bool format_get_deleted(struct kv *kv, file_id_t id); /* true also if the record cannot be read */
+bool format_surely_deleted(struct kv *kv, file_id_t id); /* false also if it may once have been damaged */
 MUST_CHECK int format_put_deleted(struct kv *kv, file_id_t id);
 MUST_CHECK int format_get_blk(struct kv *kv, struct blk *out); /* of out->key */
 /* Blocks of the file from `from` on, until each() returns false: key, version, closed, pages, damaged. */

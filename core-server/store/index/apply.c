@@ -289,6 +289,7 @@ static void apply_delete(struct store *s, file_id_t file, bool noted)
 	s->index.kv_dead += !f->kv_dead;
 	f->kv_dead = true;
 	f->note_deleted |= noted;
+	f->was_deleted = true;
 	index_dirty_file(s, f);
 }
 

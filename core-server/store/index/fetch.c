@@ -209,5 +209,5 @@ void index_fetch_for_change(struct store *s, struct kv_fetch *f, const struct ch
 	else if (c->op != STORE_FILE && c->op != STORE_DELETE && c->op != STORE_PINS)
 		fetch_for_runs(s, f, c);
 	else if (!cached_file(s, c->file))
-		fetch_file_walk(s->kv, f, c->file, 1);
+		fetch_file(s->kv, f, c->file);
 }

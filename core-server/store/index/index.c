@@ -73,6 +73,7 @@ struct file *index_file(struct store *s, file_id_t id)
 	s->index.bytes += FILE_COST;
 	rc = format_get_file(s->kv, id, &f->rec);
 	f->exists = f->in_kv = rc != -ENOENT;
+	f->was_deleted = !f->exists && format_surely_deleted(s->kv, id);
 	if (rc == ERR_CORRUPT) {
 		f->rec = (struct store_file){.damaged = true};
 		TRACE("store.damaged.record op file block", STORE_FILE, id, 0, 0);
@@ -500,6 +501,13 @@ bool store_has_deleted(struct store *s, file_id_t file)
 
 	HASH_FIND(hh, s->index.files, &file, sizeof(file), f);
 	return (f && f->note_deleted) || format_get_deleted(s->kv, file);
+}
+
+bool store_had_file(struct store *s, file_id_t file)
+{
+	const struct file *f = index_file(s, file);
+
+	return !f->exists && f->was_deleted;
 }
 
 bool store_get_file(struct store *s, file_id_t file, struct store_file *out)

@@ -102,6 +102,7 @@ struct file {
 	bool pins_new;             /* the kv has others */
 	bool kv_dead;              /* what the kv has of it is deleted, not removed yet */
 	bool note_deleted;         /* with kv_dead: the kv has yet to get its bit (store_has_deleted) */
+	bool was_deleted;          /* without `exists`: store_had_file() */
 	bool dirty, cut, cut_removed;
 	unsigned refs;
 	struct blk *blks;          /* in memory */

@@ -19,6 +19,13 @@ void shape_four_sites(struct shape *s)
 	s->sites = 4;
 }
 
+void shape_two_spare_sites(struct shape *s)
+{
+	shape_three_sites(s);
+	s->sites = 5;
+	s->old_programs = s->upgrade = s->previous = false; /* it needs LEVEL_DELETIONS */
+}
+
 void shape_follow_writer(struct shape *s)
 {
 	shape_four_sites(s);
@@ -217,6 +224,46 @@ void scenario_a4_around(struct cluster *c)
 	stage_crash(c, cluster_core_id(from[0], 0), true);
 	stage_expect(c, stage_write(s.a, FILE, 20, 2, true) == 0, "two that came are enough");
 	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B reads everything");
+	stage_end(c);
+}
+
+static void cut_from_all(struct cluster *c, server_id_t id, bool cut)
+{
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->id != id)
+			stage_cut(c, id, n->id, cut);
+}
+
+/* A writer is cut off with a flush of a block that was never written. Another one takes the file over, two
+ * replicas move, and their servers delete the file with its seal. The old writer reaches these two first. */
+void scenario_a4_unsealed(struct cluster *c)
+{
+	struct store_file left;
+	struct story s;
+
+	begin(c, &s);
+	const uint16_t last = (uint16_t)(1 + 2 + 3 + 4 + 5 - s.old - s.kept[0] - s.kept[1] - s.new);
+	const struct node *was[] = {stage_core(c, s.old, 0), stage_core(c, s.kept[1], 0)};
+
+	stage_expect(c, stage_truncate(s.a, FILE, BLOCKS * BLOCK_UNITS) == 0 && stage_sync(s.a, FILE) == 0,
+	             "the file ends with a hole");
+	cut_from_all(c, s.a->n->id, true);
+	stage_begin_write(s.a, FILE, 2 * BLOCK_UNITS, 1, true);
+	stage_expect(c, stage_write(s.b, FILE, 0, 1, true) == 0, "B takes the file over");
+	stage_expect(c, move(c, s.old, s.new) && wait_whole(c), "a replica moves");
+	stage_expect(c, move(c, s.kept[1], last) && wait_whole(c), "another one moves");
+	stage_wait(c, 30 * NSEC_SEC);
+	for (unsigned i = 0; i < ARRAY_LEN(was); i++) {
+		stage_expect(c, !store_get_file(was[i]->store, c->hist.file[FILE].ino, &left), "its copy goes");
+		if (c->shape.seed % 2)
+			stage_reboot(c, was[i]->id, true);
+	}
+	stage_wait(c, 3 * NSEC_SEC);
+	for (unsigned i = 0; i < ARRAY_LEN(was); i++)
+		stage_cut(c, s.a->n->id, was[i]->id, false);
+	stage_expect(c, stage_finish(s.a, 10 * NSEC_SEC) != 0, "P2: the old writer's flush is not confirmed");
+	cut_from_all(c, s.a->n->id, false);
+	stage_expect(c, stage_finish(s.a, STAGE_OP_MAX) == -EIO, "it fails");
 	stage_end(c);
 }
 
