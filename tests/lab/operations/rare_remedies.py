@@ -145,7 +145,7 @@ def space(cluster, shell):
         put(f"{mount}/filler", b"x")
         wait_for(f"{small} to be short of space", is_short, 120, 0)
         run(["ln", "-L", f"/proc/{os.getpid()}/fd/{f.fileno()}", f"{mount}/image"])
-    follow(shell, told(shell, "stall-no-place", "call a drain off"), 1, ID=large.id)
+    follow(shell, told(shell, "stall-no-place", "call a drain off"), 2, ID=large.id)
     ends(shell, "stall-no-place")
     expect(entry(shell, large)["state"] == "up" and not shell.json("status")["moves"]["files_left"], "the drain goes on")
     expect(read_within(f"{mount}/image", 120) == data, "the file differs")
