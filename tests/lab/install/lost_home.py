@@ -134,7 +134,7 @@ def home_leaves(cities):
         host.firewall()
     with ThreadPoolExecutor(1) as pool:
         leave = pool.submit(beside.run, "distcloud leave --accept-less-safety", seconds=600)
-        told(others[0], "stall-unclean", "open it")
+        told(others[0], "stall-unclean", "opening it")
         others[0].run("head -c 1 /datastore/vm/disk")
         expect("has left" in leave.result(), leave.result())
     beside.is_clean()

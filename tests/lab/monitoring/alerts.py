@@ -21,6 +21,8 @@ import time
 import urllib.parse
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.classes import tiers
+from lab.faults import filling
 from lab.monitoring.watching import PORT, WEB, Writer, expect, host, need, request, serve_http
 from lab.operations.troubles import own_disk
 from cluster import Cluster, main_guard, run, wait_for
@@ -247,6 +249,17 @@ def room_alone(cluster):
         cluster.kill_all()
 
 
+def class_is_full(cluster):
+    serve_http(cluster)
+    try:
+        tiers.start(cluster, "1GiB", "128MiB")
+        with prometheus(cluster):
+            filling.Writer(f"{cluster.mount(cluster.sites[0])}/geo/filler").write(200)
+            fires("ClassFull", culprit=tiers.wait_check(cluster, "class-full", cluster.sites[0])["culprit"])
+    finally:
+        cluster.kill_all()
+
+
 PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, failing_backups, quotas, dead_servers, hanging_disks)
 
 
@@ -270,6 +283,8 @@ def test(cluster):
             run(["umount", server.directory])
     if not sys.argv[3:] or "room_alone" in sys.argv[3:]:
         room_alone(Cluster(cluster.bindir, f"{cluster.root}/rooms", sites=2, cores=1, hints=(1, 1, 1), options=OPTIONS))
+    if not sys.argv[3:] or "class_is_full" in sys.argv[3:]:
+        class_is_full(Cluster(cluster.bindir, f"{cluster.root}/classes", options=filling.OPTIONS))
     silent = set(re.findall(r"alert: Distcloud(\w+)", rules())) - FIRED
     expect(sys.argv[3:] or not silent, f"nothing makes {silent} fire")
 
