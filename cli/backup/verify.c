@@ -157,8 +157,8 @@ static void print_verdict(const struct verdict *v, bool good)
 		printf("%" PRIu64 " run%s with %s %s as written\n", v->runs, v->runs == 1 ? "" : "s",
 		       ctl_size_text(v->bytes), v->runs == 1 ? "is" : "are");
 	else if (v->damaged.n > 0)
-		puts("put the files back and verify again, or let the next distcloud backup run begin a "
-		     "new chain");
+		puts("put the files back and verify again, or delete these runs; until then, distcloud backup "
+		     "run builds nothing on them");
 }
 
 static enum ctl_exit run_verify(struct ctl *c, const char *given)

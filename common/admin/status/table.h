@@ -60,9 +60,9 @@
 	/* --- core and access servers --- */ \
 	X(CORE_DOWN, "core-down", ERROR, DATA, \
 	  "{server} is down", \
-	  "start it, or repair its network; if its disk has failed, mount a new one and run " \
-	  "distcloud disk replace {id} on its machine; if it is gone for good: distcloud server " \
-	  "drain {id}") \
+	  "start it with its disk mounted, or repair its network; if its disk has failed, mount a new " \
+	  "one and run distcloud disk replace {id} on its machine; if it is gone for good: distcloud " \
+	  "server drain {id}") \
 	X(CORE_DOWN_DRAINING, "core-down-draining", ERROR, DATA, \
 	  "{server} is down, and is being drained", \
 	  "wait until its files have moved, or start it") \
@@ -80,8 +80,9 @@
 	  "wait, and stop no other core server; distcloud rebalance status says how much is left") \
 	X(REBUILT, "rebuilt", WARNING, NOTHING, \
 	  "{server} is dead, and its data has been rebuilt on the other disks of {name}", \
-	  "start it, or mount a new disk and run distcloud disk replace {id} on its machine; if it is " \
-	  "gone for good: distcloud server forget {id}") \
+	  "start it, or mount a new disk and run distcloud disk replace {id} on its machine; to do " \
+	  "without it, run distcloud disk remove {id} on its machine; if that is gone too: distcloud " \
+	  "server forget {id}") \
 	X(REBUILD_PAUSED, "rebuild-paused", NOTICE, NOTHING, \
 	  "no dead disk is rebuilt for another {detail}", \
 	  "distcloud rebuild resume ends the pause") \
@@ -412,7 +413,8 @@
 	X(GUEST_BACKUP_DAMAGED, "guest-backup-damaged", WARNING, NOTHING, \
 	  "a backup of {name} by {host}{more} cannot be restored whole, such as one of {detail}", \
 	  "check the disks of the target; on that machine distcloud backup verify TARGET names the runs: put " \
-	  "them back and verify again, or delete them and run distcloud backup run") \
+	  "them back and verify again, or delete them and run distcloud backup run, which warns once that " \
+	  "they are missing") \
 	X(GUEST_BACKUP_STOPPED, "guest-backup-stopped", WARNING, NOTHING, \
 	  "the nightly backup of {name} by {host}{more} {other}", \
 	  "start that machine and its distcloud-backup.timer, and check its clock; if it is gone, set the " \

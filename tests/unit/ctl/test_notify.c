@@ -242,7 +242,7 @@ Test(notify, three_voters_mail_a_begin_and_an_end_once)
 	HAVE(CORE_DOWN, .server = 21, .kind = SERVER_CORE);
 	HAVE(REBUILD_WAITS, .server = 21, .kind = SERVER_CORE, .detail = "55 min");
 	pass(20);
-	cr_assert(strstr(w.last.text, "to do: start it, or repair its network"));
+	cr_assert(strstr(w.last.text, "to do: start it with its disk mounted"));
 	cr_assert(strstr(w.last.text, "notice: the data of core server 21 will be rebuilt in 55 min"));
 	cr_assert_str_eq(w.last.subject, "[demo] error: core server 21 is down");
 	w.problems = 0;

@@ -163,9 +163,10 @@ static void two_cores_die(struct cluster *c, struct client *a, unsigned incident
 {
 	stage_crash(c, cluster_core_id(2, 0), false);
 	work(c, a, 8 * NSEC_SEC);
-	expect_headline(c, "Needs attention: core server 211 in site2 is down; start it, or repair its "
-	                   "network; if its disk has failed, mount a new one and run distcloud disk replace "
-	                   "211 on its machine; if it is gone for good: distcloud server drain 211.");
+	expect_headline(c, "Needs attention: core server 211 in site2 is down; start it with its disk "
+	                   "mounted, or repair its network; if its disk has failed, mount a new one and run "
+	                   "distcloud disk replace 211 on its machine; if it is gone for good: distcloud "
+	                   "server drain 211.");
 	stage_crash(c, cluster_core_id(3, 0), false);
 	work(c, a, 8 * NSEC_SEC);
 	expect_headline(c, "Programs wait, and some data has only one reachable copy: bring back core server "
