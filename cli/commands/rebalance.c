@@ -45,7 +45,7 @@ void ctl_print_moves(const struct status_moves *moves, bool always)
 		return;
 	}
 	if (files)
-		printf("moves:    %" PRIu64 " files have to leave drained core servers\n", files);
+		printf("moves:    %" PRIu64 " files have to leave their core servers\n", files);
 	if (stuck)
 		printf("moves:    %" PRIu64 " of them have no place to go to, or no space there; add core "
 		       "servers or space, delete files and run distcloud trash purge, or undrain\n",

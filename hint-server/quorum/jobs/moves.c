@@ -64,8 +64,8 @@ void moves_placed(struct hint *h, uint64_t map)
 
 	if (map == catalog_map(h->catalog)->version)
 		return;
-	m->left.files++;
-	m->found.files++;
+	m->left.files = MAX(m->left.files, 1u); /* a file may pass many maps, and the walk counts it */
+	m->found.files = MAX(m->found.files, 1u);
 	m->map_left = 0;
 }
 
