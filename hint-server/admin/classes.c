@@ -171,6 +171,18 @@ bool classes_judge_project(struct admin_call *call, const struct project_order *
 
 /* --- drains --- */
 
+/* A machine leaves disk by disk, and each is judged as if the others stayed. */
+static const char *whole_site_advice(struct admin_call *call, server_id_t server)
+{
+	struct hint *h = call->ctx;
+	const struct map_server *s = map_find_server(catalog_map(h->catalog), server), *machine[SITES_WANTED];
+
+	if (!s || map_site_machines(catalog_map(h->catalog), s->site, machine) != 1)
+		return "";
+	return arena_printf(call->arena, ". If the whole site is to go, first run distcloud site remove %s",
+	                    hint_site_name(h, s->site));
+}
+
 bool classes_allow_drain(struct admin_call *call, server_id_t server, uint16_t site, bool may_cross)
 {
 	struct map *then = map_without(catalog_map(((struct hint *)call->ctx)->catalog), server, site);
@@ -182,6 +194,6 @@ bool classes_allow_drain(struct admin_call *call, server_id_t server, uint16_t s
 		return good;
 	return admin_reject(call, STATUS_NO_SPACE,
 	                    "%s. Add a disk of that class first, or repeat the command "
-	                    "with --cross-classes",
-	                    crossing);
+	                    "with --cross-classes%s",
+	                    crossing, whole_site_advice(call, server));
 }

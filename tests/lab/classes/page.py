@@ -25,6 +25,8 @@ def replaced_disks(host):
 def small_first_disk(host):
     """The site loses the class only by permission (C3), and its next first disk has to hold all of it (C4)."""
     host.says("distcloud disk remove --yes core2", "--cross-classes", well=(2,))
+    host.says("distcloud leave --yes --accept-less-safety", "first run distcloud site remove nara", well=(2,))
+    host.says("distcloud site remove --yes --accept-less-safety nara", "hiroshima would have too few", well=(2,))
     host.run("distcloud disk remove --yes --cross-classes core2")
     host.run("dd if=/dev/urandom of=/datastore/archive/large bs=1M count=300 conv=fsync")
     mount_disk(host, "/srv/small", "300M")
