@@ -68,7 +68,8 @@ def cluster(cities):
 
 def alerts(cities, host, code, culprit):
     """By the real metrics of the first machine's hint server, and the shipped rules."""
-    watched = types.SimpleNamespace(root=cities.directory, of=lambda _: [types.SimpleNamespace(address=host.address, id=18)])
+    hint = types.SimpleNamespace(address=host.address, id=18, running=lambda: True)
+    watched = types.SimpleNamespace(root=cities.directory, of=lambda _: [hint])
     wait_for(f"the alert of {code}", lambda: ("DistcloudWarning", code, culprit) in firing(watched), 120, 1)
 
 
