@@ -181,6 +181,15 @@ static bool hopeless(const struct block *b)
 	return !slots_contain(~(unsigned)b->ahead, f->blocks.usual | file_counted(f)) || b->stuck;
 }
 
+/* Trap A4: without a session the file may have left this server, which then deletes its seal and can take the
+ * first write of a block. That answer counts only when the lease is certain again; the record is resent. */
+static bool may_have_left(const struct block *b)
+{
+	if (!b->records || !version_eq(b->records->before, VERSION_NONE))
+		return false;
+	return b->f->lease.phase == PHASE_RECLAIM || !vol_session_valid(b->f->v);
+}
+
 static void on_reply(struct block *b, unsigned i, const struct msg *m)
 {
 	const struct msg_write_reply *r = &m->write_reply;
@@ -188,6 +197,8 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 	struct volume *v = f->v;
 
 	peer_answered(v, m, r->status);
+	if (r->status == STATUS_OK && may_have_left(b))
+		return;
 	if (r->status == STATUS_OK) {
 		peer_wrote(v, m->src, r);
 		on_durable(b, i, r->durable);

@@ -26,6 +26,13 @@ void shape_two_spare_sites(struct shape *s)
 	s->old_programs = s->upgrade = s->previous = false; /* it needs LEVEL_DELETIONS */
 }
 
+/* Below LEVEL_DELETIONS a restart forgets which files were deleted. */
+void shape_two_spare_sites_any_level(struct shape *s)
+{
+	shape_two_spare_sites(s);
+	s->old_programs = s->seed / 2 % 2 == 0;
+}
+
 void shape_follow_writer(struct shape *s)
 {
 	shape_four_sites(s);
@@ -234,9 +241,24 @@ static void cut_from_all(struct cluster *c, server_id_t id, bool cut)
 			stage_cut(c, id, n->id, cut);
 }
 
+static void rest(struct client *cl UNUSED)
+{
+}
+
+/* An fsync would also write the file's times, to a block that was written before. */
+static void begin_fdatasync(struct client *cl)
+{
+	cl->req = (struct vol_req){.op = VOL_FSYNC,
+	                           .ino = cl->c->hist.file[FILE].ino,
+	                           .handle = cl->handle[FILE],
+	                           .flags = VOL_F_DSYNC};
+	client_submit(cl, rest);
+	node_after(cl->n);
+}
+
 /* A writer is cut off with a flush of a block that was never written. Another one takes the file over, two
  * replicas move, and their servers delete the file with its seal. The old writer reaches these two first. */
-void scenario_a4_unsealed(struct cluster *c)
+static void reach_left_servers(struct cluster *c, bool slowly)
 {
 	struct store_file left;
 	struct story s;
@@ -247,24 +269,44 @@ void scenario_a4_unsealed(struct cluster *c)
 
 	stage_expect(c, stage_truncate(s.a, FILE, BLOCKS * BLOCK_UNITS) == 0 && stage_sync(s.a, FILE) == 0,
 	             "the file ends with a hole");
+	stage_wait(c, AGAIN);
 	cut_from_all(c, s.a->n->id, true);
-	stage_begin_write(s.a, FILE, 2 * BLOCK_UNITS, 1, true);
+	stage_expect(c, stage_write(s.a, FILE, 2 * BLOCK_UNITS, 1, false) == 0, "A writes into the hole");
+	begin_fdatasync(s.a);
 	stage_expect(c, stage_write(s.b, FILE, 0, 1, true) == 0, "B takes the file over");
 	stage_expect(c, move(c, s.old, s.new) && wait_whole(c), "a replica moves");
 	stage_expect(c, move(c, s.kept[1], last) && wait_whole(c), "another one moves");
 	stage_wait(c, 30 * NSEC_SEC);
 	for (unsigned i = 0; i < ARRAY_LEN(was); i++) {
 		stage_expect(c, !store_get_file(was[i]->store, c->hist.file[FILE].ino, &left), "its copy goes");
-		if (c->shape.seed % 2)
+		if (c->shape.seed % 2 || c->shape.old_programs)
 			stage_reboot(c, was[i]->id, true);
 	}
 	stage_wait(c, 3 * NSEC_SEC);
-	for (unsigned i = 0; i < ARRAY_LEN(was); i++)
+	for (unsigned i = 0; i < ARRAY_LEN(was); i++) {
+		if (slowly) {
+			stage_slow(c, MSG_TYPE_write, s.a->n->id, was[i]->id, NSEC_SEC);
+			check_wire_forget(&c->wire, was[i]->id); /* as P2 allows */
+		}
 		stage_cut(c, s.a->n->id, was[i]->id, false);
+	}
 	stage_expect(c, stage_finish(s.a, 10 * NSEC_SEC) != 0, "P2: the old writer's flush is not confirmed");
+	stage_lift(c);
 	cut_from_all(c, s.a->n->id, false);
 	stage_expect(c, stage_finish(s.a, STAGE_OP_MAX) == -EIO, "it fails");
 	stage_end(c);
+}
+
+void scenario_a4_unsealed(struct cluster *c)
+{
+	reach_left_servers(c, false);
+}
+
+/* The servers acknowledge the data: they have no note of the deletion, or the writer has sealed them anew. The
+ * record of the file's times, whose refusal would show that the copies are gone, comes a second later. */
+void scenario_a4_forgotten(struct cluster *c)
+{
+	reach_left_servers(c, true);
 }
 
 /* The holder dies before the server that a replica has left has deleted its copy. The next holder recovers the
