@@ -600,7 +600,7 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_TOLD_ONE), BY_SCENARIO("p1-moved-twice")},
         {"left-is-new", "A4: a server that a file has left acknowledges the writes of its fenced writer",
          BUGS(REPLICA_BUG_LEFT_IS_NEW), BY_SCENARIO("a4-unsealed")},
-        {"trusts-left", "A4: a fenced writer confirms a flush that only the servers its file has left have taken",
+        {"trusts-left", "A4: a fenced writer counts the answers of servers that its file has left",
          BUGS(VOLUME_BUG_TRUSTS_LEFT), BY_SCENARIO("a4-forgotten")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
