@@ -48,7 +48,7 @@ endfunction()
 
 # dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).
 # PLANTS: some of its tests plant bugs. These run in a second program, NAME_with_bugs.
-# SLOW: `make test` leaves it out.
+# SLOW: `make test` leaves it out, and only the soak runs it with sanitizers.
 function(dc_unit_test name)
 	cmake_parse_arguments(ARG "PLANTS;SLOW" "" "LIBS;NEEDS" ${ARGN})
 	if(NOT TARGET dc_teardown)
@@ -64,7 +64,9 @@ function(dc_unit_test name)
 	if(NOT ARG_SLOW)
 		set(quick quick)
 	endif()
-	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check ${quick} SECONDS ${seconds} NEEDS ${ARG_NEEDS})
+	if(NOT (ARG_SLOW AND DC_SANITIZE))
+		dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check ${quick} SECONDS ${seconds} NEEDS ${ARG_NEEDS})
+	endif()
 	if(ARG_PLANTS)
 		target_link_libraries(${name} PRIVATE dc_plant_unit dc_plant)
 		dc_with_bugs(${name}_with_bugs ${name})

@@ -101,23 +101,23 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 			SECONDS ${ARG_SECONDS} ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 	endfunction()
 
-	# sim_seeds(name count SECONDS n [CHECKS P1,P2] words...): seeds 1 to `count`, of which `make test` has the first quarter.
+	# sim_seeds(name count SECONDS n [CHECKS P1,P2] words...): seeds 1 to `count`, of which `make test` has the first eighth.
 	# CHECKS: the promises for which it stands there (tests/tidy/quick.py).
 	function(sim_seeds name count)
 		cmake_parse_arguments(ARG "" "SECONDS" "" ${ARGN})
-		math(EXPR quarter "(${count} + 3) / 4")
-		math(EXPR next "${quarter} + 1")
-		math(EXPR seconds "(${ARG_SECONDS} + 3) / 4")
-		sim_test(${name} QUICK SECONDS ${seconds} ${ARG_UNPARSED_ARGUMENTS} --seeds 1-${quarter} --jobs 1)
+		math(EXPR eighth "(${count} + 7) / 8")
+		math(EXPR next "${eighth} + 1")
+		math(EXPR seconds "(${ARG_SECONDS} + 7) / 8")
+		sim_test(${name} QUICK SECONDS ${seconds} ${ARG_UNPARSED_ARGUMENTS} --seeds 1-${eighth} --jobs 1)
 		sim_test(${name}_more SECONDS ${ARG_SECONDS} ${ARG_UNPARSED_ARGUMENTS} --seeds ${next}-${count} --jobs 1)
 	endfunction()
 
-	# sim_scenarios(words...): every scenario, in four tests, so that no core waits for one long test at the end.
+	# sim_scenarios(words...): every scenario, in eight tests, so that no core waits for one long test at the end.
 	# QUICK holds for the first.
 	function(sim_scenarios)
 		set(words ${ARGN})
-		foreach(share RANGE 1 4)
-			sim_test(scenarios_${share} ${words} --scenarios --share ${share}/4 --jobs 1)
+		foreach(share RANGE 1 8)
+			sim_test(scenarios_${share} ${words} --scenarios --share ${share}/8 --jobs 1)
 			list(REMOVE_ITEM words QUICK)
 		endforeach()
 	endfunction()
@@ -130,7 +130,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(seeds SECONDS 60 --seeds 1-15 --jobs 1)
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
-		sim_test(scenarios SECONDS 65 --seeds 1-1 --scenarios --share 1/4 --jobs 1) # the soak has all
+		sim_test(scenarios SECONDS 35 --seeds 1-1 --scenarios --share 1/8 --jobs 1) # the soak has all
 		sim_test(mixed SECONDS 30 --seeds 1000610001-1000610010 --jobs 1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
@@ -172,7 +172,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(mixed QUICK SECONDS 3 --seeds 1000610001-1000610008 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make soak` runs the scenarios with more seeds, and with sanitizers.
-		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)
+		sim_scenarios(QUICK SECONDS 15 --seeds 2-2)
+		sim_test(site_dies QUICK SECONDS 1 CHECKS P6 --scenario p6 --seeds 1-2 --jobs 1)
 		sim_test(kept_seeds SECONDS 30 --kept ${kept} --jobs 1)
 		sim_test(kept_even SECONDS 30 --even --kept ${kept} --jobs 1)
 		sim_test(kept_two_even SECONDS 5 --even --sites 2 --kept ${kept_two} --jobs 1)

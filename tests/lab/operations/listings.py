@@ -9,6 +9,7 @@ usage: listings.py BINDIR DIRECTORY
 import errno
 import json
 import os
+import select
 import signal
 import stat
 import subprocess
@@ -172,6 +173,8 @@ def partition(cluster):
         expect(known["busy/disk"].size == SIZE, "the size of its last snapshot is not known")
         stats(here, ("busy/disk", "team/disk", "near/disk", "seen/disk"))
         expect(state_of(cluster, server) == "lapsed", "a listing has ended the writers' session")
+        answered = select.select([w.process.stdout for w in waiting.values()], [], [], 0)[0]
+        expect(not answered, "P5: a flush has returned in the minority")
 
         os.close(os.open(f"{here}/seen/disk", os.O_RDONLY))     # This also ends the session.
         stats(here, ("busy/disk", "team/disk", "near/disk", "seen/disk"))

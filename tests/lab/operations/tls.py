@@ -272,7 +272,7 @@ def test(cluster):
     else:
         cluster.start()
     cluster.wait_healthy()
-    load = Load(cluster)
+    load = Load(cluster) if upgrading.RELEASE else Load(cluster, pace=0.03)
     if upgrading.RELEASE:
         for server in cluster.servers:
             upgrading.install(server, "new")

@@ -51,10 +51,10 @@ def install(server, which):
 
 
 class Load:
-    """A writer in each site."""
+    """A writer in each site, which pauses for `pace` seconds after each commit."""
 
-    def __init__(self, cluster):
-        self.cluster, self.writers, self.ended = cluster, {}, []
+    def __init__(self, cluster, pace=workload.PACE):
+        self.cluster, self.pace, self.writers, self.ended = cluster, pace, {}, []
         self.snapshots = []     # (path, the writer as it was then)
         self.pauses = Pauses(cluster.root) if TIMED else None
         for site in cluster.sites:
@@ -62,7 +62,7 @@ class Load:
 
     def start(self, site, writer=None):
         name = f"image-{len(self.ended) + len(self.writers)}"
-        self.writers[site] = writer or workload.Writer(1, os.path.join(self.cluster.mount(site), name))
+        self.writers[site] = writer or workload.Writer(1, os.path.join(self.cluster.mount(site), name), pace=self.pace)
         self.writers[site].start()
         wait_for(f"a commit in {site}", lambda: self.writers[site].count() > 0 or self.writers[site].error)
 
