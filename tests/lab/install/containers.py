@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from lab import folders
 from lab.install.administering import remedy
@@ -122,8 +123,11 @@ def reboot(reader, first, second):
 
 
 def all_off(reader, hosts):
+    """All write before the first is switched off: the last one could not create a file without a majority."""
     for host in hosts:
-        host.run(f"head -c 3M /dev/urandom >/root/last; cat /root/last >{IMAGES}/{host.name}.img; systemctl poweroff")
+        host.run(f"head -c 3M /dev/urandom >/root/last; cat /root/last >{IMAGES}/{host.name}.img")
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        list(pool.map(lambda host: host.run("systemctl poweroff"), hosts))
     for host in hosts:
         host.wait_off(0)
     for host in hosts:
