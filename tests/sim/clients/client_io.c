@@ -267,7 +267,7 @@ static void sync_done(struct client *cl)
 
 void client_sync(struct client *cl, uint32_t file, void (*after)(struct client *cl))
 {
-	fresh(cl, VOL_FSYNC, file);
+	fresh(cl, VOL_FSYNC, file)->flags = cl->c->shape.data_syncs ? VOL_F_DSYNC : 0;
 	cl->next = after;
 	begin(cl, HIST_SYNC, 0, 0, 0, false);
 	client_submit(cl, sync_done);

@@ -9,6 +9,7 @@
 
 #define COLD_FIRST_SEED 1000454000u /* the kept seeds below it stay the same runs */
 #define TWO_DISKS_FIRST_SEED 1000610000u
+#define DATA_SYNCS_FIRST_SEED 1000616000u
 
 static unsigned below(struct random *r, unsigned n)
 {
@@ -144,6 +145,7 @@ void mixed_shape(struct shape *s, const struct run_options *o)
 	s->features |= s->rooms * FEATURE(FOUR) | s->classes * FEATURE(CLASSES);
 	s->faults_for = (HAS(s, TAKEOVER) || s->lone_writers ? 5 : 2 + below(&r, 2)) * NSEC_SEC +
 	                below(&r, 2000) * NSEC_MSEC;
+	s->data_syncs = o->seed >= DATA_SYNCS_FIRST_SEED && !one_in(&r, 3);
 	if (o->until)
 		s->faults_for = o->until;
 }

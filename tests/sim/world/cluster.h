@@ -66,6 +66,7 @@ struct shape {
 	uint32_t look_bytes;        /* a second, beyond which files are read without a lease; 0: as always */
 	bool scans;                 /* readers go on with adjacent reads, and so are read ahead of */
 	bool seeks;                 /* those who look ask for SEEK_DATA, too */
+	bool data_syncs;            /* clients call fdatasync, as hypervisors do, and not fsync */
 	bool lone_writers;          /* takeovers, each without a replica that has more (trap A1) */
 	bool full_size;             /* buffers and journals have room for large files */
 	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
