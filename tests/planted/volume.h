@@ -224,4 +224,5 @@ enum leaseless_bug {
 	VOLUME_BUG_SEAL_WAITS_FENCED, /* R10: a new disk waits while a fenced server refuses its seal */
 	VOLUME_BUG_COPIES_TO_FENCED, /* R10: each copy of a block goes to the fenced server first */
 	VOLUME_BUG_TRUSTS_LEFT, /* A4: a writer without a session counts the first write of a block */
+	VOLUME_BUG_TRUSTS_COPY, /* A4: ... or a copy that its repair has made */
 };

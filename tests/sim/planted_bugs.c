@@ -602,6 +602,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(REPLICA_BUG_LEFT_IS_NEW), BY_SCENARIO("a4-unsealed")},
         {"trusts-left", "A4: a fenced writer counts the answers of servers that its file has left",
          BUGS(VOLUME_BUG_TRUSTS_LEFT), BY_SCENARIO("a4-forgotten")},
+        {"trusts-copy", "A4: ... or the copies that its repair makes to them", BUGS(VOLUME_BUG_TRUSTS_COPY),
+         BY_SCENARIO("a4-copied")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",

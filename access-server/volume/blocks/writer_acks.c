@@ -185,9 +185,7 @@ static bool hopeless(const struct block *b)
  * first write of a block. That answer counts only when the lease is certain again; the record is resent. */
 static bool may_have_left(const struct block *b)
 {
-	if (!b->records || !version_eq(b->records->before, VERSION_NONE))
-		return false;
-	return b->f->lease.phase == PHASE_RECLAIM || !vol_session_valid(b->f->v);
+	return b->records && version_eq(b->records->before, VERSION_NONE) && file_lease_in_doubt(b->f);
 }
 
 static void on_reply(struct block *b, unsigned i, const struct msg *m)

@@ -220,6 +220,7 @@ void file_op_begins(struct file *f);      /* the file stays, and is not quiescen
 void file_op_ends(struct file *f);
 bool file_quiescent(const struct file *f); /* no request, record or change of the lease is under way */
 bool file_lease_good(const struct file *f, enum lease_mode mode); /* the lease is held and has not expired */
+bool file_lease_in_doubt(const struct file *f); /* another server may have taken it meanwhile */
 bool file_given_up(const struct file *f); /* no data or size until the next recovery (trap L6) */
 /* The request waits for the file's next step: behind the others, or before them to start again. */
 void file_enqueue(struct file *f, struct vol_req *req);

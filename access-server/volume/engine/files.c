@@ -95,6 +95,11 @@ bool file_lease_good(const struct file *f, enum lease_mode mode)
 	return f->lease.mode == LEASE_EXCLUSIVE ? session_valid(v->session) : session_shared_valid(v->session);
 }
 
+bool file_lease_in_doubt(const struct file *f)
+{
+	return f->lease.phase == PHASE_RECLAIM || !vol_session_valid(f->v);
+}
+
 void file_enqueue(struct file *f, struct vol_req *req)
 {
 	rs(req)->f = f;

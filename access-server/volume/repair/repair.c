@@ -118,6 +118,9 @@ static bool copied(struct copy *c)
 	 * again. */
 	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, block_ungated(b)) < 0)
 		return false;
+	/* Trap A4: the file may have left the target, whose copy would then confirm a flush. */
+	if (file_lease_in_doubt(f))
+		return false;
 	lag_resynced(f, c->no, c->to, c->at);
 	f->v->stats.repairs++;
 	repair_succeeded(f);

@@ -241,24 +241,11 @@ static void cut_from_all(struct cluster *c, server_id_t id, bool cut)
 			stage_cut(c, id, n->id, cut);
 }
 
-static void rest(struct client *cl UNUSED)
-{
-}
-
-/* An fsync would also write the file's times, to a block that was written before. */
-static void begin_fdatasync(struct client *cl)
-{
-	cl->req = (struct vol_req){.op = VOL_FSYNC,
-	                           .ino = cl->c->hist.file[FILE].ino,
-	                           .handle = cl->handle[FILE],
-	                           .flags = VOL_F_DSYNC};
-	client_submit(cl, rest);
-	node_after(cl->n);
-}
+enum left_servers { BOTH_REFUSE, BOTH_TAKE, ONE_TAKES };
 
 /* A writer is cut off with a flush of a block that was never written. Another one takes the file over, two
  * replicas move, and their servers delete the file with its seal. The old writer reaches these two first. */
-static void reach_left_servers(struct cluster *c, bool slowly)
+static void reach_left_servers(struct cluster *c, enum left_servers how)
 {
 	struct store_file left;
 	struct story s;
@@ -266,26 +253,33 @@ static void reach_left_servers(struct cluster *c, bool slowly)
 	begin(c, &s);
 	const uint16_t last = (uint16_t)(1 + 2 + 3 + 4 + 5 - s.old - s.kept[0] - s.kept[1] - s.new);
 	const struct node *was[] = {stage_core(c, s.old, 0), stage_core(c, s.kept[1], 0)};
+	const server_id_t stays = cluster_core_id(s.kept[0], 0);
 
 	stage_expect(c, stage_truncate(s.a, FILE, BLOCKS * BLOCK_UNITS) == 0 && stage_sync(s.a, FILE) == 0,
 	             "the file ends with a hole");
 	stage_wait(c, AGAIN);
 	cut_from_all(c, s.a->n->id, true);
+	stage_cut(c, s.a->n->id, stays, how != ONE_TAKES);
 	stage_expect(c, stage_write(s.a, FILE, 2 * BLOCK_UNITS, 1, false) == 0, "A writes into the hole");
-	begin_fdatasync(s.a);
+	c->shape.data_syncs = true; /* an fsync would also write the times, whose block is not new */
+	stage_begin_sync(s.a, FILE);
+	stage_wait(c, AGAIN);
+	stage_cut(c, s.a->n->id, stays, true);
+	stage_cut(c, s.b->n->id, stays, true);
 	stage_expect(c, stage_write(s.b, FILE, 0, 1, true) == 0, "B takes the file over");
+	stage_cut(c, s.b->n->id, stays, false);
 	stage_expect(c, move(c, s.old, s.new) && wait_whole(c), "a replica moves");
 	stage_expect(c, move(c, s.kept[1], last) && wait_whole(c), "another one moves");
 	stage_wait(c, 30 * NSEC_SEC);
 	for (unsigned i = 0; i < ARRAY_LEN(was); i++) {
 		stage_expect(c, !store_get_file(was[i]->store, c->hist.file[FILE].ino, &left), "its copy goes");
-		if (c->shape.seed % 2 || c->shape.old_programs)
+		if (how == ONE_TAKES ? i == c->shape.seed % 2 : c->shape.seed % 2 || c->shape.old_programs)
 			stage_reboot(c, was[i]->id, true);
 	}
 	stage_wait(c, 3 * NSEC_SEC);
 	for (unsigned i = 0; i < ARRAY_LEN(was); i++) {
-		if (slowly) {
-			stage_slow(c, MSG_TYPE_write, s.a->n->id, was[i]->id, NSEC_SEC);
+		if (how != BOTH_REFUSE) {
+			stage_slow(c, MSG_TYPE_write, s.a->n->id, was[i]->id, 4 * NSEC_SEC);
 			check_wire_forget(&c->wire, was[i]->id); /* as P2 allows */
 		}
 		stage_cut(c, s.a->n->id, was[i]->id, false);
@@ -299,14 +293,21 @@ static void reach_left_servers(struct cluster *c, bool slowly)
 
 void scenario_a4_unsealed(struct cluster *c)
 {
-	reach_left_servers(c, false);
+	reach_left_servers(c, BOTH_REFUSE);
 }
 
 /* The servers acknowledge the data: they have no note of the deletion, or the writer has sealed them anew. The
- * record of the file's times, whose refusal would show that the copies are gone, comes a second later. */
+ * record of the file's times, whose refusal would show that the copies are gone, comes later. */
 void scenario_a4_forgotten(struct cluster *c)
 {
-	reach_left_servers(c, true);
+	reach_left_servers(c, BOTH_TAKE);
+}
+
+/* The replica that stays has acknowledged the data, and the recovery has missed that. One of the others
+ * takes the data, and the old writer's repair copies it to the third. */
+void scenario_a4_copied(struct cluster *c)
+{
+	reach_left_servers(c, ONE_TAKES);
 }
 
 /* The holder dies before the server that a replica has left has deleted its copy. The next holder recovers the
