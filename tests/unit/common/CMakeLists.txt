@@ -1,4 +1,4 @@
-dc_unit_test(unit_base base.c text.c LIBS dc_base)
+dc_unit_test(unit_base base.c fork_guard.c text.c LIBS dc_base)
 dc_unit_test(unit_iobuf_shared iobuf_shared.c LIBS dc_base)
 dc_unit_test(unit_entry_row entry_row.c LIBS dc_ledger)
 dc_unit_test(unit_log log.c log_queue.c LIBS dc_base)
