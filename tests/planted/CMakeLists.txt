@@ -66,5 +66,7 @@ function(dc_with_bugs twin target)
 	endforeach()
 endfunction()
 
-dc_with_bugs(access_with_bugs distcloud-access environment.c)
-dc_with_bugs(distcloud_with_bugs distcloud ctl_environment.c)
+if(NOT DC_SANITIZE) # no test runs them with a sanitizer
+	dc_with_bugs(access_with_bugs distcloud-access environment.c)
+	dc_with_bugs(distcloud_with_bugs distcloud ctl_environment.c)
+endif()

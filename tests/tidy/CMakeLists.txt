@@ -7,7 +7,7 @@ if(NOT DC_SANITIZE)
 		LABELS tidy COMPUTES)
 	dc_test(format COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/format.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check COMPUTES NEEDS clang-format-19)
-	dc_test(lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint LABELS tidy COMPUTES SECONDS 1000 LIMIT 5000) # with an empty cache
+	dc_test(lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint LABELS tidy COMPUTES SECONDS 700 LIMIT 5000) # with an empty cache
 	dc_test(terms COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/terms.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(guides COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${CMAKE_SOURCE_DIR}
