@@ -131,8 +131,9 @@ static void getattr_answered(struct file *f, struct vol_req *req)
 	bool unclean = file_regular(f) && !(f->inode.catalog.state & (INODE_CLEAN | INODE_HELD));
 
 	if (f->inode.known && unclean && f->lease.mode == LEASE_NONE) {
-		/* The lease that is under way may fail, and a passive stat must not ask for another then. */
-		if (!passive_stat_allowed(f, req) || f->lease.phase == PHASE_IDLE)
+		/* The lease that is under way may fail, and a passive stat must not ask for another then. Nor
+		 * must it go by an answer from before this server's own release. */
+		if (!passive_stat_allowed(f, req) || (f->lease.phase == PHASE_IDLE && !held_then))
 			rs(req)->step = STEP_LEASE;
 		file_requeue(f, req);
 		return;
