@@ -710,6 +710,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_PLACE_AS_COPIED), BY_SCENARIO("a19-moved")},
         {"close-hides", "A19: or on a server that a recovery closed before a move had filled it",
          BUGS(CATALOG_BUG_CLOSE_HIDES), BY_SCENARIO("a19-unfilled")},
+        {"any-close", "A19: or that it closed although the block never had its place there",
+         BUGS(CATALOG_BUG_ANY_CLOSE), BY_SCENARIO("a19-bystander")},
         {"maps-again", "A19: versions of the map come twice",
          BUGS(CATALOG_BUG_MAPS_AGAIN), BY_SCENARIO("a19-moved")},
         {"epochs-again", "A19: epochs come twice",

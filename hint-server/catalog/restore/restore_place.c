@@ -137,6 +137,7 @@ struct standing place_standing(const struct restore *r, const struct restore_fil
 
 struct fit {
 	uint64_t wrong;   /* blocks whose newest version would not win */
+	uint64_t doubted; /* those in which it would lose to a close that may not be meant for them */
 	bool waits;
 	uint64_t weight;  /* replicas that have it count twice, absent ones once */
 	uint64_t lacking; /* all that are not known to have it */
@@ -175,6 +176,44 @@ static void find_moves(const struct restore_file *f, struct layout *l)
 			l->moved[k] = last;
 }
 
+/* True if the server has the block's place by the map that it knows. If it is not known how many replicas
+ * its site has, only the first one is certain. */
+static bool is_its_own(const struct restore *r, const struct restore_file *f, const struct holding *h,
+                       uint64_t no)
+{
+	const struct map *m = r->map[maps_find(r, (uint32_t)h->file.map)].map;
+	const uint16_t own = h->core->server.site, first[SLOTS] = {own};
+	uint16_t site[SLOTS] = {0};
+	server_id_t server[SLOTS];
+
+	map_fit_sites(m, f->i.ino, f->known ? INODE_SITES(&f->i) : first, site);
+	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1 && !slots_are_four(site)))
+		memcpy(site, first, sizeof(site));
+	if (map_place(m, site, f->i.ino, no, server) < 0)
+		return false;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (server[k] == h->core->server.id)
+			return true;
+	return false;
+}
+
+/* Every server of a file's sites is closed, also one that a block was never sent to. In a layout that the file
+ * has not had, such a close looks like that of a recovery which has discarded the block's last write. */
+static bool is_hidden_in_doubt(const struct search *s, const struct block_view *v,
+                               const struct inventory_block *best)
+{
+	if (version_eq(v->winner.rank.version, best->rank.version))
+		return false;
+	for (unsigned k = 0; k < SLOTS; k++) {
+		const struct holding *h = v->holding >> k & 1 ? holding_at(s->f, v->server[k]) : NULL;
+
+		if (h && !(v->excepted >> k & 1) && rank_cmp(block_at(h, best->no).rank, best->rank) > 0 &&
+		    is_its_own(s->r, s->f, h, best->no))
+			return false;
+	}
+	return true;
+}
+
 /* With fewer than three sites, a recovery also has to meet the quorums that restore_files.c will list. */
 static struct fit measure(const struct search *s, const struct layout *l)
 {
@@ -190,6 +229,7 @@ static struct fit measure(const struct search *s, const struct layout *l)
 			fit.wrong++;
 			continue;
 		}
+		fit.doubted += is_hidden_in_doubt(s, &v, b);
 		fit.weight += 2 * slots_count(v.holding) + slots_count(v.absent);
 		fit.lacking += slots_count(slots_used(l->site) & ~v.holding);
 	}
@@ -201,12 +241,17 @@ static bool is_better(struct fit a, struct fit b)
 {
 	if (a.wrong != b.wrong)
 		return a.wrong < b.wrong;
+	if (a.doubted != b.doubted)
+		return a.doubted < b.doubted;
 	return a.waits != b.waits ? b.waits : a.weight > b.weight;
 }
 
 static bool is_over(const struct search *s)
 {
-	return s->f->layout.map && (s->f->unchanged || (!s->best.wrong && !s->best.waits && !s->best.lacking));
+	const struct fit *best = &s->best;
+
+	return s->f->layout.map &&
+	       (s->f->unchanged || (!best->wrong && !best->doubted && !best->waits && !best->lacking));
 }
 
 static int by_site(const void *a, const void *b)
@@ -280,27 +325,6 @@ static void add_to_pool(struct search *s, uint16_t site)
 			return;
 	if (site && s->sites < SITES_MAX)
 		s->pool[s->sites++] = site;
-}
-
-/* True if the server has the block's place by the map that it knows. If it is not known how many replicas
- * its site has, only the first one is certain. */
-static bool is_its_own(const struct restore *r, const struct restore_file *f, const struct holding *h,
-                       uint64_t no)
-{
-	const struct map *m = r->map[maps_find(r, (uint32_t)h->file.map)].map;
-	const uint16_t own = h->core->server.site, first[SLOTS] = {own};
-	uint16_t site[SLOTS] = {0};
-	server_id_t server[SLOTS];
-
-	map_fit_sites(m, f->i.ino, f->known ? INODE_SITES(&f->i) : first, site);
-	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1 && !slots_are_four(site)))
-		memcpy(site, first, sizeof(site));
-	if (map_place(m, site, f->i.ino, no, server) < 0)
-		return false;
-	for (unsigned k = 0; k < SLOTS; k++)
-		if (server[k] == h->core->server.id)
-			return true;
-	return false;
 }
 
 /* A close also covers blocks that a move has begun to bring to the server, or has left behind there. For these

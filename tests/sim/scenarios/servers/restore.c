@@ -180,6 +180,12 @@ void shape_a19_rooms(struct shape *s)
 	shape_rooms(s);
 }
 
+void shape_a19_rooms_two(struct shape *s)
+{
+	shape_a19_rooms(s);
+	s->cores[0] = s->cores[1] = 2;
+}
+
 /* Makes files 4 and 5, which site 2 has read, so that they are clean; then the copy. */
 static struct restorer *start_with_copy(struct cluster *c, struct client **a)
 {
@@ -444,6 +450,44 @@ void scenario_a19_unfilled(struct cluster *c)
 	stage_expect(c, stage_await_hit(c, closes, 2000, 10 * NSEC_MSEC), "the file is recovered");
 	stage_wait(c, 100 * NSEC_MSEC);
 	stage_expect(c, !lacks_block_0(to, c->hist.file[4].ino), "that close has no exception");
+	restorer_lose_all(r);
+	stage_lift(c);
+	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
+/* Two of a block's three replicas are in site 2, where one server misses all writes. The recoveries close only
+ * one server of site 1, which has no place for half of the blocks. With two replicas there, it would have. */
+void scenario_a19_bystander(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	struct node *closed = stage_core(c, 1, 1);
+	const uint32_t first = c->hist.files;
+	unsigned shown = 0;
+
+	a = stage_client(c, 2);
+	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(2, 1));
+	for (uint32_t f = first; f < first + THIN_FILES; f++)
+		stage_expect(c, make_file(a, 1, false) && stage_open(a, f) == 0 &&
+		                stage_write(a, f, 0, 1, true) == 0, "a synced file, which stays open");
+	for (struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->kind == SERVER_CORE && n != closed)
+			stage_drop(c, MSG_TYPE_close, 0, n->id);
+	stage_crash(c, a->n->id, true);
+	for (uint32_t f = first; f < c->hist.files; f++) {
+		a = stage_client(c, 1);
+		stage_expect(c, stage_open(a, f) == 0, "open");
+		stage_begin_write(a, f, 20, 1, true);
+	}
+	stage_wait(c, NSEC_SEC);
+	for (uint32_t f = first; f < c->hist.files; f++) {
+		struct store_file rec;
+
+		shown += store_get_file(closed->store, c->hist.file[f].ino, &rec) && rec.complete &&
+		         rec.closed && stage_replica(c, f, 0, 1) != closed->id;
+	}
+	stage_expect(c, shown > 0, "a server is closed for a file whose block lies on its neighbour");
 	restorer_lose_all(r);
 	stage_lift(c);
 	(void)restorer_restore(r);
