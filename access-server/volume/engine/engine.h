@@ -109,7 +109,7 @@ struct req_state {
 	uint64_t n;                  /* flush: everything up to this record of the file */
 	uint32_t step;               /* for operations of several steps */
 	uint32_t flags;              /* enum req_flag */
-	uint32_t grant;              /* READ, WRITE: file_lease.grant when done */
+	uint32_t grant;              /* file_lease.grant when a READ or WRITE was done, or a GETATTR asked */
 	uint8_t parked;              /* enum wait_reason while a front end has it (vol_park()); else 0 */
 	uint8_t episode;             /* belongs to wait_log.c */
 	uint16_t throttled;          /* its wait for a project's limits, before `since` (evidence.c) */

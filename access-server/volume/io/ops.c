@@ -128,12 +128,13 @@ void inode_prefetch(struct file *f)
 static void getattr_answered(struct file *f, struct vol_req *req)
 {
 	bool held_then = rs(req)->step == STEP_ASKED_HELD;
+	bool held_since = held_then || rs(req)->grant != f->lease.grant;
 	bool unclean = file_regular(f) && !(f->inode.catalog.state & (INODE_CLEAN | INODE_HELD));
 
 	if (f->inode.known && unclean && f->lease.mode == LEASE_NONE) {
 		/* The lease that is under way may fail, and a passive stat must not ask for another then. Nor
 		 * must it go by an answer from before this server's own release. */
-		if (!passive_stat_allowed(f, req) || (f->lease.phase == PHASE_IDLE && !held_then))
+		if (!passive_stat_allowed(f, req) || (f->lease.phase == PHASE_IDLE && !held_since))
 			rs(req)->step = STEP_LEASE;
 		file_requeue(f, req);
 		return;
@@ -169,6 +170,7 @@ bool getattr_try(struct file *f, struct vol_req *req)
 		return true;
 	}
 	rs(req)->step = f->lease.mode == LEASE_EXCLUSIVE ? STEP_ASKED_HELD : STEP_ASKED_FREE;
+	rs(req)->grant = f->lease.grant;
 	inode_ask(f, req, getattr_answered);
 	return true;
 }
