@@ -56,7 +56,7 @@ static bool one_of_two_sites(const struct layout *l, unsigned slots)
 static struct survey survey(const struct restore *r, const struct restore_file *f)
 {
 	const struct layout *l = &f->layout;
-	struct survey s = {.quorums = l->usual, .equal = true};
+	struct survey s = {.quorums = l->usual, .findings = f->doubted ? FINDING(OLDER) : 0, .equal = true};
 	struct block_view v;
 
 	for (const struct inventory_block *b = f->best; b < f->best + f->blocks; b++) {

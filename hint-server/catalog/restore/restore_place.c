@@ -197,18 +197,31 @@ static bool is_its_own(const struct restore *r, const struct restore_file *f, co
 	return false;
 }
 
+static unsigned servers_with(const struct restore_file *f, const struct inventory_block *b)
+{
+	unsigned n = 0;
+
+	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
+		n += version_eq(block_at(h, b->no).rank.version, b->rank.version);
+	return n;
+}
+
 /* Every server of a file's sites is closed, also one that a block was never sent to. In a layout that the file
- * has not had, such a close looks like that of a recovery which has discarded the block's last write. */
+ * has not had, such a close looks like that of a recovery which has discarded the block's last write. It is
+ * believed if that write is on one server only, and the closed one has had the block or its place. */
 static bool is_hidden_in_doubt(const struct search *s, const struct block_view *v,
                                const struct inventory_block *best)
 {
 	if (version_eq(v->winner.rank.version, best->rank.version))
 		return false;
+	if (servers_with(s->f, best) > 1)
+		return true;
 	for (unsigned k = 0; k < SLOTS; k++) {
-		const struct holding *h = v->holding >> k & 1 ? holding_at(s->f, v->server[k]) : NULL;
+		const struct holding *h = holding_at(s->f, v->server[k]);
+		const struct rank rank = block_at(h, best->no).rank;
 
-		if (h && !(v->excepted >> k & 1) && rank_cmp(block_at(h, best->no).rank, best->rank) > 0 &&
-		    is_its_own(s->r, s->f, h, best->no))
+		if (h && (v->holding & ~v->excepted) >> k & 1 && rank_cmp(rank, best->rank) > 0 &&
+		    (!version_eq(rank.version, VERSION_NONE) || is_its_own(s->r, s->f, h, best->no)))
 			return false;
 	}
 	return true;
@@ -290,6 +303,7 @@ static void try_layout(struct search *s, const struct map *m, const uint16_t sit
 		return;
 	s->best = fit;
 	s->f->layout = l;
+	s->f->doubted = fit.doubted > 0;
 }
 
 /* The shape that this map gives a file with these sites. */
@@ -325,6 +339,18 @@ static void add_to_pool(struct search *s, uint16_t site)
 			return;
 	if (site && s->sites < SITES_MAX)
 		s->pool[s->sites++] = site;
+}
+
+/* If the map has only two sites, the one that has told nothing of the file may have had two of its replicas. */
+static void add_other_site(struct search *s, const struct map *m)
+{
+	uint16_t site[SLOTS];
+
+	if (s->sites != 1)
+		return;
+	map_fit_sites(m, s->f->i.ino, (const uint16_t[SLOTS]){s->pool[0]}, site);
+	for (unsigned k = 0; k < SLOTS && sites_count(site) == 2; k++)
+		add_to_pool(s, site[k]);
 }
 
 /* A close also covers blocks that a move has begun to bring to the server, or has left behind there. For these
@@ -385,6 +411,8 @@ void place_file(const struct restore *r, struct restore_file *f)
 		try_layout(&s, r->map[maps_find(r, f->i.map)].map, INODE_SITES(&f->i));
 	for (unsigned k = 0; k < SLOTS; k++)
 		add_to_pool(&s, INODE_SITES(&f->i)[k]);
-	for (unsigned at = maps_find(r, oldest); at < r->maps && !is_over(&s); at++)
+	for (unsigned at = maps_find(r, oldest); at < r->maps && !is_over(&s); at++) {
+		add_other_site(&s, r->map[at].map);
 		try_map(&s, r->map[at].map);
+	}
 }

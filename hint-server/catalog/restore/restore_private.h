@@ -86,6 +86,7 @@ struct restore_file {
 	struct inventory_block *best; /* of each block the highest rank that counts; ascending */
 	size_t blocks;
 	struct layout layout;
+	bool doubted; /* in that layout, a close that may not be meant for a block hides its last write */
 
 	struct wanted_page attr, tail;
 	uint8_t *record; /* the attribute record's page, if it is newer than the copy */

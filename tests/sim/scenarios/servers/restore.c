@@ -458,7 +458,7 @@ void scenario_a19_unfilled(struct cluster *c)
 
 /* Two of a block's three replicas are in site 2, where one server misses all writes. The recoveries close only
  * one server of site 1, which has no place for half of the blocks. With two replicas there, it would have. */
-void scenario_a19_bystander(struct cluster *c)
+static struct restorer *close_bystander(struct cluster *c)
 {
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
@@ -490,8 +490,32 @@ void scenario_a19_bystander(struct cluster *c)
 	stage_expect(c, shown > 0, "a server is closed for a file whose block lies on its neighbour");
 	restorer_lose_all(r);
 	stage_lift(c);
-	(void)restorer_restore(r);
+	return r;
+}
+
+static void restore_newest(struct restorer *r)
+{
+	if (restorer_restore(r))
+		for (uint32_t f = FIRST_FILES; f < r->c->hist.files; f++)
+			stage_expect(r->c, !has(r, f, RESTORE_OLDER), "P12: each block's newest version wins");
 	restorer_end(r);
+}
+
+void scenario_a19_bystander(struct cluster *c)
+{
+	restore_newest(close_bystander(c));
+}
+
+/* Site 2 is lost with the votes, so that no disk tells of it. */
+void scenario_a19_bystander_left(struct cluster *c)
+{
+	struct restorer *r = close_bystander(c);
+
+	stop_cores(c, 2);
+	for (unsigned i = 0; i < 2; i++)
+		node_wipe(stage_core(c, 2, i));
+	r->accept_loss = true;
+	restore_newest(r);
 }
 
 static void move_file(struct cluster *c, uint32_t f, unsigned slot, uint16_t to)
