@@ -37,6 +37,7 @@ enum catalog_bug {
 	CATALOG_BUG_HOLES_DOUBTED,    /* A19: the holes of a file that nobody has deleted count as gaps */
 	CATALOG_BUG_DISCARDS_DOUBTED, /* A19: pages that a discard has taken count as gone */
 	CATALOG_BUG_GAPS_READ,        /* A19: blocks that are gone count as holes */
+	CATALOG_BUG_ABSENT_PROVES,    /* A19: ... in a young file, since an absent server may have them */
 	CATALOG_BUG_PLACE_AS_COPIED,  /* A19: a file lies where the copy says */
 	CATALOG_BUG_CLOSE_HIDES,      /* A19: ... or on a server that was closed before a move had filled it */
 	CATALOG_BUG_ANY_CLOSE,        /* A19: ... or that was closed and never had the block's place */

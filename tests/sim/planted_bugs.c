@@ -706,6 +706,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(REPLICA_BUG_DELETES_UNNOTED), BY_SCENARIO("a19-written-deleted")},
         {"gaps-read", "A19: blocks that are gone read as zeros",
          BUGS(CATALOG_BUG_GAPS_READ), BY_SCENARIO("a19-deleted")},
+        {"absent-proves", "A19: also in a young file, while a site is absent",
+         BUGS(CATALOG_BUG_ABSENT_PROVES), BY_SCENARIO("a19-young-deleted")},
         {"place-as-copied", "A19: a file lies where the copy says",
          BUGS(CATALOG_BUG_PLACE_AS_COPIED), BY_SCENARIO("a19-moved")},
         {"close-hides", "A19: or on a server that a recovery closed before a move had filled it",

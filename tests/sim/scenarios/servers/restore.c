@@ -299,6 +299,33 @@ void scenario_a19_written_deleted(struct cluster *c)
 	restorer_end(r);
 }
 
+/* A young file is deleted. Site 1 has collected it, site 2 has missed its first block, and site 3 is absent. */
+void scenario_a19_young_deleted(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	const uint32_t f = c->hist.files;
+
+	stage_pass_by(c, 1, 2);
+	stage_expect(c, make_file(a, 16, true) && stage_open(a, f) == 0, "its first block");
+	stage_wait(c, NSEC_SEC);
+	stage_lift(c);
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	for (unsigned site = 2; site <= 3; site++)
+		stage_drop(c, MSG_TYPE_q_files, cluster_core_id(site, 0), 0);
+	stage_expect(c, stage_write(a, f, 16, 16, true) == 0 && stage_close(a, f) == 0, "its second block");
+	stage_expect(c, delete_file(a, f), "unlink");
+	stage_wait(c, 4 * NSEC_SEC);
+	stage_expect(c, store_has_deleted(stage_core(c, 1, 0)->store, c->hist.file[f].ino), "it is collected");
+	restorer_lose_all(r);
+	stage_lift(c);
+	stop_cores(c, 3);
+	if (restorer_restore(r))
+		stage_expect(c, has(r, f, RESTORE_DAMAGED), "P12: a file that lacks a block is called damaged");
+	restorer_end(r);
+}
+
 /* An image that has only its first block, so that some of its servers may never hear of it. It stays open. */
 static void make_thin(struct client *cl)
 {
