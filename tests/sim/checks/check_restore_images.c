@@ -111,6 +111,9 @@ static void name_again(struct restorer *r, struct client *cl, struct restored_it
 	                           .new_ino = cluster_depot(r->c), .new_name = span_of(i->name)};
 	client_submit(cl, nothing);
 	stage_expect(r->c, finish(cl) == 0, "P12: what was found can be renamed");
+	for (struct unusable_file *u = r->unusable; u < r->unusable + r->unusables; u++)
+		if (u->ino == item->ino) /* its only copy may have rotted */
+			snprintf(u->name, sizeof(u->name), "%s", i->name);
 	if (i->ino != item->ino) {
 		if (item->findings & FINDING(GUESSED) ? item->size < i->size : item->size != i->size)
 			world_fail(&r->c->w, "P12: %s had %" PRIu64 " bytes, and has %" PRIu64, i->name,
