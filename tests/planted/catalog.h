@@ -41,6 +41,7 @@ enum catalog_bug {
 	CATALOG_BUG_PLACE_AS_COPIED,  /* A19: a file lies where the copy says */
 	CATALOG_BUG_CLOSE_HIDES,      /* A19: ... or on a server that was closed before a move had filled it */
 	CATALOG_BUG_ANY_CLOSE,        /* A19: ... or that was closed and never had the block's place */
+	CATALOG_BUG_COPY_PROVES,      /* A19: ... or only has a copy that a move has left behind */
 	CATALOG_BUG_SITE_UNTRIED,     /* A19: a site that is gone never had two replicas */
 	CATALOG_BUG_SIZE_AS_COPIED,   /* A19: data beyond the last recorded size is cut off */
 	CATALOG_BUG_LIST_LOST,        /* A19: every file has the usual quorums */

@@ -714,6 +714,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_CLOSE_HIDES), BY_SCENARIO("a19-unfilled")},
         {"any-close", "A19: or that it closed although the block never had its place there",
          BUGS(CATALOG_BUG_ANY_CLOSE), BY_SCENARIO("a19-bystander")},
+        {"copy-proves", "A19: or that has only a copy which a move has left behind",
+         BUGS(CATALOG_BUG_COPY_PROVES), BY_SCENARIO("a19-left-behind")},
         {"site-untried", "A19: a site that is gone never had two replicas",
          BUGS(CATALOG_BUG_SITE_UNTRIED), BY_SCENARIO("a19-bystander-left")},
         {"maps-again", "A19: versions of the map come twice",

@@ -82,16 +82,17 @@ static struct survey survey(const struct restore *r, const struct restore_file *
  * file is known to be intact, a hole on such servers may be a block that is gone. One of two sites may have had
  * it alone, and a server that was still to get it proves nothing. Nor do the others if pages have gone: they
  * may have lagged. But with three sites, two that have the file have all that was synced, and a discard may
- * have taken those pages. Of a young file no count of pages is known, so an absent server is silent too. */
+ * have taken those pages. If the file is younger than the copy or has changed since, the count of its pages
+ * proves nothing, so a server that is absent or has a new disk is silent too. */
 static bool is_gap(const struct restore_file *f, const struct survey *s, const struct block_view *v)
 {
-	const unsigned silent = v->unaware | v->excepted;
+	const unsigned silent = v->unaware | v->excepted, missing = slots_used(f->layout.site) & ~v->counting;
 	const bool discarded = s->discards && sites_distinct(f->layout.site) &&
 	                       slots_meet(v->counting & ~silent, s->quorums);
 
 	return v->unaware && version_eq(v->winner.rank.version, VERSION_NONE) &&
 	       (silent == v->counting || slots_contain(silent, f->layout.usual) ||
-	        (!f->known && slots_contain(silent | v->absent, f->layout.usual)) ||
+	        (!f->unchanged && slots_contain(silent | missing, f->layout.usual)) ||
 	        (s->pages < f->i.pages && !discarded) ||
 	        (s->one_sided && one_of_two_sites(&f->layout, v->unaware)));
 }

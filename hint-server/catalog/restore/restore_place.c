@@ -208,7 +208,8 @@ static unsigned servers_with(const struct restore_file *f, const struct inventor
 
 /* Every server of a file's sites is closed, also one that a block was never sent to. In a layout that the file
  * has not had, such a close looks like that of a recovery which has discarded the block's last write. It is
- * believed if that write is on one server only, and the closed one has had the block or its place. */
+ * believed if that write is on one server only, and the closed one has the block's place. That it stores the
+ * block proves nothing, since a move may have left it behind. */
 static bool is_hidden_in_doubt(const struct search *s, const struct block_view *v,
                                const struct inventory_block *best)
 {
@@ -221,7 +222,7 @@ static bool is_hidden_in_doubt(const struct search *s, const struct block_view *
 		const struct rank rank = block_at(h, best->no).rank;
 
 		if (h && (v->holding & ~v->excepted) >> k & 1 && rank_cmp(rank, best->rank) > 0 &&
-		    (!version_eq(rank.version, VERSION_NONE) || is_its_own(s->r, s->f, h, best->no)))
+		    is_its_own(s->r, s->f, h, best->no))
 			return false;
 	}
 	return true;

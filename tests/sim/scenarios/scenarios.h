@@ -28,6 +28,11 @@ void held_end(struct cluster *c); /* it comes back */
 /* Site 1 gets the directory with the data files for itself. */
 void held_take_files(struct cluster *c, struct client *a);
 
+/* --- replicas/grown.c --- */
+
+server_id_t grown_add(struct cluster *c, unsigned site); /* starts the second core server of the site */
+void grown_fill(struct cluster *c);                      /* rebalances, until all files have moved */
+
 /* --- replicas/rooms.c: sites 1 and 2 have the core servers, site 3 is the witness --- */
 
 void rooms_lose_data(struct cluster *c, unsigned site); /* the site's core and access servers lose power */

@@ -29,8 +29,7 @@ static bool mapped(struct cluster *c, server_id_t id)
 	return now && map_find_server(catalog_map(now), id);
 }
 
-/* The second one of the site. */
-static server_id_t add_core(struct cluster *c, unsigned site)
+server_id_t grown_add(struct cluster *c, unsigned site)
 {
 	struct node *n = stage_core(c, site, 1);
 
@@ -56,6 +55,13 @@ static void wait_moved(struct cluster *c, unsigned tries)
 	for (unsigned n = 0; n < tries && mover_left(c) && !c->w.failed; n++)
 		stage_wait(c, AGAIN);
 	stage_expect(c, mover_left(c) == 0, "all files go where they belong");
+}
+
+void grown_fill(struct cluster *c)
+{
+	rebalance(c, true);
+	stage_wait(c, AGAIN);
+	wait_moved(c, 100);
 }
 
 /* All blocks of the files with pages for units. */
@@ -92,7 +98,7 @@ void scenario_a4_grown(struct cluster *c)
 
 	write_all(c, a);
 	for (unsigned site = 1; site <= 3; site++)
-		new[site - 1] = add_core(c, site);
+		new[site - 1] = grown_add(c, site);
 	stage_wait(c, 6 * NSEC_SEC);
 	for (unsigned k = 0; k < 3; k++)
 		stage_expect(c, !find_block(c, new[k], k + 1, true, &file, &block),
@@ -125,7 +131,7 @@ void scenario_a4_counted(struct cluster *c)
 	struct client *a = stage_start_at(c, 1);
 
 	write_all(c, a);
-	new = add_core(c, 2);
+	new = grown_add(c, 2);
 	stage_expect(c, find_block(c, new, 2, false, &file, &block), "a block belongs on the new one");
 	asked = stage_delay(c, MSG_TYPE_q_map, old, 0, 0);
 	stage_delay(c, MSG_TYPE_r_bytes, 0, old, 8 * NSEC_SEC);
@@ -165,7 +171,7 @@ void scenario_a4_grown_moved(struct cluster *c)
 	stage_drain(c, cluster_core_id(old, 0));
 	stage_wait(c, AGAIN);
 	wait_moved(c, 60);
-	add_core(c, spare);
+	grown_add(c, spare);
 	rebalance(c, true);
 	wait_moved(c, 60);
 	stage_expect(c, stage_write(a, FILE, 0, 1, true) == 0, "A writes");
@@ -189,7 +195,7 @@ void scenario_a8_unregistered(struct cluster *c)
 	file = c->hist.files;
 	for (unsigned i = 0; i < 2; i++) {
 		stage_drop(c, MSG_TYPE_r_session, 0, cluster_core_id(i + 1, 1));
-		new[i] = add_core(c, i + 1);
+		new[i] = grown_add(c, i + 1);
 	}
 	stage_expect(c, stage_make(a) == 0, "a file is made");
 	for (unsigned i = 0; i < 2; i++)
@@ -216,7 +222,7 @@ void scenario_a4_again(struct cluster *c)
 	write_all(c, a);
 	from = c->hist.file[FILE].site[2];
 	to = mover_spare(c, FILE);
-	(void)add_core(c, to);
+	(void)grown_add(c, to);
 	map = catalog_map(stage_catalog(c))->version;
 	stage_drop(c, MSG_TYPE_close, 0, cluster_core_id(to, 0));
 	stage_drop(c, MSG_TYPE_close, 0, cluster_core_id(to, 1));
@@ -245,7 +251,7 @@ void scenario_a8_newborn(struct cluster *c)
 	stage_start(c);
 	core = stage_core(c, 3, 1);
 	stage_drop(c, MSG_TYPE_r_session, 0, core->id);
-	(void)add_core(c, 3);
+	(void)grown_add(c, 3);
 	node_remember(core);
 	stage_lift(c);
 	stage_wait(c, 3 * NSEC_SEC);

@@ -186,6 +186,14 @@ void shape_a19_rooms_two(struct shape *s)
 	s->cores[0] = s->cores[1] = 2;
 }
 
+void shape_a19_rooms_grown(struct shape *s)
+{
+	shape_a19_rooms_two(s);
+	s->cores[0] = 1;
+	s->added = s->moves = true;
+	s->rebalance_after = NSEC_SEC; /* the restored catalog has no order to rebalance */
+}
+
 /* Makes files 4 and 5, which site 2 has read, so that they are clean; then the copy. */
 static struct restorer *start_with_copy(struct cluster *c, struct client **a)
 {
@@ -299,8 +307,9 @@ void scenario_a19_written_deleted(struct cluster *c)
 	restorer_end(r);
 }
 
-/* A young file is deleted. Site 1 has collected it, site 2 has missed its first block, and site 3 is absent. */
-void scenario_a19_young_deleted(struct cluster *c)
+/* File 6 is deleted. Site 1 has collected it, site 2 has missed its first block, and site 3 is absent or has a
+ * new disk. The copy is older than the file, or than its data. */
+static void delete_lagging(struct cluster *c, bool known, bool new_disk)
 {
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
@@ -309,21 +318,41 @@ void scenario_a19_young_deleted(struct cluster *c)
 	stage_pass_by(c, 1, 2);
 	stage_expect(c, make_file(a, 16, true) && stage_open(a, f) == 0, "its first block");
 	stage_wait(c, NSEC_SEC);
+	if (known)
+		restorer_copy(r);
 	stage_lift(c);
-	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_install, 0, 0);
 	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
 	for (unsigned site = 2; site <= 3; site++)
 		stage_drop(c, MSG_TYPE_q_files, cluster_core_id(site, 0), 0);
 	stage_expect(c, stage_write(a, f, 16, 16, true) == 0 && stage_close(a, f) == 0, "its second block");
 	stage_expect(c, delete_file(a, f), "unlink");
+	if (new_disk)
+		stage_replace_disk(c, cluster_core_id(3, 0));
 	stage_wait(c, 4 * NSEC_SEC);
 	stage_expect(c, store_has_deleted(stage_core(c, 1, 0)->store, c->hist.file[f].ino), "it is collected");
 	restorer_lose_all(r);
 	stage_lift(c);
-	stop_cores(c, 3);
+	if (!new_disk)
+		stop_cores(c, 3);
 	if (restorer_restore(r))
 		stage_expect(c, has(r, f, RESTORE_DAMAGED), "P12: a file that lacks a block is called damaged");
 	restorer_end(r);
+}
+
+void scenario_a19_young_deleted(struct cluster *c)
+{
+	delete_lagging(c, false, false);
+}
+
+void scenario_a19_grown_deleted(struct cluster *c)
+{
+	delete_lagging(c, true, false);
+}
+
+void scenario_a19_deleted_new_disk(struct cluster *c)
+{
+	delete_lagging(c, false, true);
 }
 
 /* An image that has only its first block, so that some of its servers may never hear of it. It stays open. */
@@ -542,6 +571,41 @@ void scenario_a19_bystander_left(struct cluster *c)
 	for (unsigned i = 0; i < 2; i++)
 		node_wipe(stage_core(c, 2, i));
 	r->accept_loss = true;
+	restore_newest(r);
+}
+
+/* Site 1 has one replica, and a new server takes half of the blocks. The old one keeps its copies for now.
+ * Site 1 then writes alone, and the recoveries close only the old server. */
+void scenario_a19_left_behind(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	const uint32_t first = c->hist.files;
+	server_id_t added;
+
+	for (uint32_t f = first; f < first + THIN_FILES; f++)
+		stage_expect(c, make_file(a, 1, true), "a file");
+	if (c->shape.seed % 2)
+		restorer_copy(r);
+	stage_drop(c, MSG_TYPE_q_files, 0, 0);
+	added = grown_add(c, 1);
+	grown_fill(c);
+	stage_wait(c, 5 * NSEC_SEC); /* blocks that the move has left for later */
+	stop_cores(c, 2);
+	for (uint32_t f = first; f < c->hist.files; f++)
+		stage_expect(c, stage_open(a, f) == 0 && stage_write(a, f, 0, 1, true) == 0, "a synced write");
+	stage_drop(c, MSG_TYPE_close, 0, added);
+	stage_reboot(c, a->n->id, true);
+	for (uint32_t f = first; f < c->hist.files; f++) {
+		a = stage_client(c, 1);
+		stage_expect(c, stage_open(a, f) == 0, "open");
+		stage_begin_write(a, f, 20, 1, true);
+	}
+	stage_wait(c, NSEC_SEC);
+	restorer_lose_all(r);
+	stage_lift(c);
+	for (unsigned i = 0; i < 2; i++)
+		stage_restart(c, cluster_core_id(2, i));
 	restore_newest(r);
 }
 
