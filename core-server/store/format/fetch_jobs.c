@@ -170,12 +170,12 @@ struct block_count {
 	uint64_t last, reached;
 };
 
-static bool count_block(void *ctx, const struct blk *b)
+static bool count_block(void *ctx, uint64_t block)
 {
 	struct block_count *c = ctx;
 
-	c->reached = b->key.block;
-	return b->key.block <= c->last && --c->left > 0;
+	c->reached = block;
+	return block <= c->last && --c->left > 0;
 }
 
 /* Reads `records` block records, and moves *at to the last one. False: there are fewer up to block `last`. */
@@ -183,7 +183,7 @@ static bool pass_blocks(struct kv *reader, struct block_key *at, uint64_t last, 
 {
 	struct block_count c = {.left = records, .last = last};
 
-	if (format_walk_blks(reader, at->file, at->block, count_block, &c) < 0 || c.left > 0)
+	if (format_walk_blk_numbers(reader, *at, count_block, &c) < 0 || c.left > 0)
 		return false;
 	at->block = c.reached;
 	return true;

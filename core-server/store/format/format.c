@@ -346,6 +346,26 @@ int format_walk_blks(struct kv *kv, file_id_t file, uint64_t from, format_each_b
 	return kv_walk(kv, key_span(&k), 9, walk_blk, &w);
 }
 
+struct number_walk {
+	format_each_number *each;
+	void *ctx;
+};
+
+static bool walk_number(void *ctx, struct kv_span key, struct kv_span value UNUSED)
+{
+	const struct number_walk *w = ctx;
+
+	return key.len != 17 || w->each(w->ctx, get_u64be((const uint8_t *)key.p + 9));
+}
+
+int format_walk_blk_numbers(struct kv *kv, struct block_key from, format_each_number *each, void *ctx)
+{
+	struct key k = make_key('B', from.file, from.block, 0);
+	struct number_walk w = {each, ctx};
+
+	return kv_walk(kv, key_span(&k), 9, walk_number, &w);
+}
+
 int format_put_blk(struct kv *kv, const struct blk *b)
 {
 	struct key k = make_key('B', b->key.file, b->key.block, 0);

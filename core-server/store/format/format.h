@@ -31,6 +31,10 @@ MUST_CHECK int format_get_blk(struct kv *kv, struct blk *out); /* of out->key */
 /* Blocks of the file from `from` on, until each() returns false: key, version, closed, pages, damaged. */
 typedef bool format_each_blk(void *ctx, const struct blk *b);
 MUST_CHECK int format_walk_blks(struct kv *kv, file_id_t file, uint64_t from, format_each_blk *each, void *ctx);
+/* The same walk for a prefetch, which needs only the numbers and so decodes no record. */
+typedef bool format_each_number(void *ctx, uint64_t block);
+MUST_CHECK int format_walk_blk_numbers(struct kv *kv, struct block_key from, format_each_number *each,
+                                       void *ctx);
 MUST_CHECK int format_put_blk(struct kv *kv, const struct blk *b);
 /* Stamps only if out->stamp has room for them. */
 MUST_CHECK int format_get_leaf(struct kv *kv, const struct block_key *k, unsigned i, struct leaf *out);
