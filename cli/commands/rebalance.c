@@ -50,18 +50,18 @@ void ctl_print_moves(const struct status_moves *moves, bool always)
 		printf("moves:    %" PRIu64 " of them have no place to go to, or no space there; add core "
 		       "servers or space, delete files and run distcloud trash purge, or undrain\n",
 		       stuck);
-	if (nameless)
-		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
-		       "that have them (lsof +L1)\n", nameless);
 	if (damaged)
 		printf("moves:    %" PRIu64 " of them have gaps since the restore, and do not move; delete "
 		       "them, or use distcloud file recover --accept-loss\n",
 		       damaged);
 	if (grow)
 		printf("moves:    %" PRIu64 " files get copies on further sites, machines or disks\n", grow);
+	if (nameless)
+		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
+		       "that have them (lsof +L1)\n", nameless);
 	if (spread)
 		print_spread(moves);
-	if (files > nameless + damaged || grow || (spread && moves->rebalance == REBALANCE_ON))
+	if (files + grow > nameless + damaged || (spread && moves->rebalance == REBALANCE_ON))
 		print_speed(moves);
 	if (always && !files && !spread && !grow)
 		printf("moves:    all files lie where they belong%s\n",

@@ -184,6 +184,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(kept_local QUICK SECONDS 1 --scenario local --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_local.txt --jobs 1)
 		sim_test(kept_restore QUICK SECONDS 1 --scenario restore-snapshots
 		         --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_restore.txt --jobs 1)
+		# A file that was deleted but open kept its only copy when the cluster grew, and status hid that.
+		sim_test(kept_deleted_open QUICK SECONDS 1 --snapshots --seed 660799382)
 		# A young file was deleted, and came back with zeros because a site was absent.
 		sim_test(kept_restore_absent QUICK SECONDS 1 --scenario restore --seed 570253626)
 		dc_with_bugs(sim_with_bugs sim ${SIM_OBJECTS_with_bugs})

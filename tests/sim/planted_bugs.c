@@ -386,6 +386,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_ACCEPT_EMPTY), BY_SCENARIO("a8-accept-late")},
         {"fills-blank", "P1: a new disk counts for blocks that it lost, since others were moved to it",
          BUGS(VOLUME_BUG_FILLS_BLANK), BY_SCENARIO("a4-new-disk")},
+        {"nameless-safe", "P1: status hides that an open file without a name has too few copies",
+         BUGS(CATALOG_BUG_NAMELESS_SAFE), BY_SCENARIO("health-nameless")},
         {"nameless-left", "P1: a core server is drained though an open file without a name needs it",
          BUGS(HINT_BUG_NAMELESS_LEFT), BY_SCENARIO("a4-nameless")},
         {"joins-unmoved", "A4: a server that joins a site knows nothing of the move that led there",

@@ -219,9 +219,11 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 		return true;
 	out->grows = grows(c, &sites);
 	out->spread = !out->grows;
+	if (out->nameless) /* it does not move, but `status` must not call it as safe as new files */
+		return out->grows && !(i->flags & INO_DAMAGED);
 	if (four && c->compared.has.copies < SLOTS)
-		return !out->nameless;
-	return !out->nameless && (out->grows || c->compared.differs & bits_of(&sites, 1));
+		return true;
+	return out->grows || c->compared.differs & bits_of(&sites, 1);
 }
 
 bool catalog_may_grow(struct catalog *c)

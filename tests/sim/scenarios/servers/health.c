@@ -140,3 +140,29 @@ void scenario_health_grown(struct cluster *c)
 	stage_expect(c, *health_problem(c, words), words);
 	stage_end(c);
 }
+
+/* A file that is open and has no name does not move, so it stays in one site when the others come. */
+void scenario_health_nameless(struct cluster *c)
+{
+	struct client *a;
+	uint32_t file;
+
+	for (unsigned i = 0; i < c->nodes; i++)
+		c->node[i].later = c->node[i].kind == SERVER_CORE && c->node[i].site != 1;
+	a = stage_start_at(c, 1);
+	file = c->hist.files;
+	stage_expect(c, stage_make_nameless(a) == 0 && stage_write(a, file, 0, 1, true) == 0, "a write");
+	for (struct node *n = c->node; n < c->node + c->nodes; n++) {
+		if (n->later) {
+			n->later = false;
+			stage_restart(c, n->id);
+		}
+	}
+	stage_wait(c, 40 * NSEC_SEC);
+	stage_expect(c, *health_problem(c, "1 file is not yet as safe as new files"), "P1: status counts it");
+	stage_expect(c, *health_problem(c, "it is deleted but open"), "and says why it stays");
+	stage_expect(c, stage_link(a, file) == 0, "it gets a name");
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_expect(c, !*health_problem(c, ""), "then it gets its copies");
+	stage_end(c);
+}
