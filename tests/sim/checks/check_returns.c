@@ -108,15 +108,36 @@ static bool is_user(const struct check_returns *r, server_id_t server, uint64_t 
 	return false;
 }
 
+static void add_user(struct check_returns *r, server_id_t server, uint64_t ino)
+{
+	if (is_user(r, server, ino))
+		return;
+	r->user = mem_resize(r->user, r->users + 1, sizeof(*r->user));
+	r->user[r->users++] = (struct file_user){server, ino};
+}
+
 /* A clone may be open before it becomes one of the clients' files. */
 void check_returns_uses(const struct client *cl, uint64_t ino)
 {
-	struct check_returns *r = &cl->c->returns;
+	if (is_clients_file(&cl->c->hist, ino) || cl->req.op == VOL_OPEN)
+		add_user(&cl->c->returns, cl->n->id, ino);
+}
 
-	if ((!is_clients_file(&cl->c->hist, ino) && cl->req.op != VOL_OPEN) || is_user(r, cl->n->id, ino))
+/* A repairer cannot tell a recall that arrives after its release from that of a lease whose grant it has
+ * missed. So it asks for the file, with or without a stat. */
+void check_returns_arrived(struct cluster *c, const struct node *at, const struct msg *m)
+{
+	if (m->type != MSG_TYPE_recall || m->dst != at->id || !(m->recall.what & RECALL_HELD))
 		return;
-	r->user = mem_resize(r->user, r->users + 1, sizeof(*r->user));
-	r->user[r->users++] = (struct file_user){cl->n->id, ino};
+	for (unsigned i = c->returns.tenures; i-- > 0;) {
+		const struct tenure *t = &c->returns.tenure[i];
+
+		if (t->ino != m->recall.ino)
+			continue;
+		if (t->server != at->id) /* the file has a later holder */
+			add_user(&c->returns, at->id, t->ino);
+		return;
+	}
 }
 
 void check_returns_submitted(const struct client *cl)

@@ -23,6 +23,7 @@ struct check_returns {
 };
 
 void check_returns_sent(struct cluster *c, const struct node *from, const struct msg *m);
+void check_returns_arrived(struct cluster *c, const struct node *at, const struct msg *m);
 void check_returns_submitted(const struct client *cl);
 void check_returns_uses(const struct client *cl, uint64_t ino); /* beside its request, as by a reclaim */
 void check_returned_io(const struct client *cl); /* its operation of the history has ended */

@@ -151,6 +151,7 @@ static void on_arrived(struct cluster *c, const struct node *at, const struct ms
 {
 	check_fence_arrived(c, at, m);
 	check_order_arrived(c, at, m);
+	check_returns_arrived(c, at, m);
 }
 
 void cluster_init(struct cluster *c, const struct shape *shape, enum world_tracing tracing)
