@@ -348,7 +348,7 @@ static void add_moves(struct hint *h, struct cluster_status *status)
 		.counted = m->counted == catalog_map(h->catalog)->version, .rebalance = states[now],
 		.files_left = m->left.files, .files_stuck = m->left.stuck, .files_nameless = m->left.nameless,
 		.files_damaged = m->left.damaged, .files_to_spread = m->left.spread,
-		.files_to_grow = m->left.grow, .bytes = m->left.pages * PAGE_BYTES,
+		.files_to_grow = m->left.grow + m->left.ungrown, .bytes = m->left.pages * PAGE_BYTES,
 		.bytes_a_second = stalled ? 0 : m->speed * PAGE_BYTES, .stalled = stalled,
 	};
 	if (waits) {

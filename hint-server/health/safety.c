@@ -179,7 +179,7 @@ static void judge_growth(struct hint *h, struct cluster_status *status)
 	const struct moves *m = &h->leader->jobs.moves;
 	const bool gain_fourth = map_has_four_copies(catalog_map(h->catalog)) && !moves_have_four_copies(h);
 
-	FIELD_SET(status, files_growing, m->left.grow + (gain_fourth ? m->left.files : 0));
+	FIELD_SET(status, files_growing, m->left.grow + m->left.ungrown + (gain_fourth ? m->left.files : 0));
 	if (status->files_growing)
 		PROBLEM_ADD(status, FILES_GROWING, .n = status->files_growing);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&

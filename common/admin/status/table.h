@@ -286,7 +286,8 @@
 	  "delete it, or accept them with distcloud file recover --accept-loss PATH") \
 	X(STALL_DELETED, "stall-deleted", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it is deleted but open", \
-	  "end the programs that have it (lsof +L1)") \
+	  "if a guest runs on it, give it its name back: distcloud trash restore PATH; otherwise end the " \
+	  "programs that have it (lsof +L1)") \
 	X(STALL_UNCLEAN, "stall-unclean", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: its writer has failed, and it waits for recovery", \
 	  "see distcloud why PATH; if enough replicas are in reach, opening it recovers it now, but can " \
@@ -310,7 +311,7 @@
 	X(FILES_GROWING, "files-growing", ERROR, PLACEMENT, \
 	  "{n} {file is|files are} not yet as safe as new files", \
 	  "wait; they get their copies through the access servers, once all core servers are up and " \
-	  "have space") \
+	  "have space; but a file that is deleted and still open gets none") \
 	X(FILES_UNCOUNTED, "files-uncounted", ERROR, PLACEMENT, \
 	  "the files that are not yet as safe as new files are being counted", \
 	  "wait") \

@@ -46,6 +46,8 @@ struct moves {
 		uint64_t nameless;      /* ... that do not move, and are waited for */
 		uint64_t damaged;       /* ... that do not move, since a restore found gaps in them */
 		uint64_t grow;          /* that are not as safe as new files yet */
+		uint64_t ungrown;       /* the same, but they are deleted and open, so they do not move */
+		uint64_t an_ungrown;    /* one of those */
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
 		uint64_t first;         /* a file that has to leave or to grow; 0: none */

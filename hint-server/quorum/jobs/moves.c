@@ -172,14 +172,17 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 	struct moves_count *c = &h->leader->jobs.moves.found;
 
 	c->files += !move->spread && !move->grows;
-	c->grow += move->grows;
+	c->grow += move->grows && !move->nameless;
+	c->ungrown += move->grows && move->nameless;
 	c->spread += move->spread;
 	c->stuck += stuck(h, full, move);
 	c->nameless += move->nameless && !move->damaged;
 	c->damaged += move->damaged;
 	if (move->changes_class && !move->nameless)
 		c->changing |= class_change_bit(file_project(move->ino));
-	if (!c->first && !move->spread)
+	if (move->grows && move->nameless)
+		c->an_ungrown = move->ino;
+	else if (!c->first && !move->spread)
 		c->first = move->ino;
 	c->pages += move->nameless ? 0 : move->pages;
 	take(h, full, move);
@@ -256,7 +259,7 @@ nsec_t moves_tick(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->leader->jobs.moves;
 	const uint64_t map = catalog_map(h->catalog)->version;
-	bool more = m->left.files > 0 || m->left.grow > 0 || m->left.changing ||
+	bool more = m->left.files > 0 || m->left.grow > 0 || m->left.ungrown > 0 || m->left.changing ||
 	            (m->left.spread > 0 && spreads(h));
 	nsec_t begins;
 

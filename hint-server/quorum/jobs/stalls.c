@@ -48,6 +48,7 @@ void stalls_tick(struct hint *h, nsec_t now)
 {
 	struct stalls *t = &h->leader->jobs.stalls;
 	const struct moves_count *left = &h->leader->jobs.moves.left;
+	const uint64_t waiting = left->files + left->grow + left->ungrown;
 	uint64_t copies = 0, untaken;
 
 	if (!h->leader->ready || now < t->due)
@@ -59,14 +60,14 @@ void stalls_tick(struct hint *h, nsec_t now)
 		copies += s->stats.copies;
 		hear(h, s, now);
 	}
-	if (copies != t->copies || left->files + left->grow != t->waiting || !t->waiting)
+	if (copies != t->copies || waiting != t->waiting || !t->waiting)
 		t->changed_at = now;
 	untaken = repairs_first_free(h);
 	if (copies != t->copies || untaken != t->untaken)
 		t->untaken_since = now;
 	t->untaken = untaken;
 	t->copies = copies;
-	t->waiting = left->files + left->grow;
+	t->waiting = waiting;
 }
 
 /* The repair that a mover waits for is a problem of its own, and its end would not make space. */
@@ -84,7 +85,8 @@ struct setback stalls_find(struct hint *h, bool moves)
 {
 	const struct stalls *all = &h->leader->jobs.stalls;
 	const struct stall *t = &all->told[moves];
-	const uint64_t first = h->leader->jobs.moves.left.first;
+	const struct moves_count *left = &h->leader->jobs.moves.left;
+	const uint64_t first = left->first ? left->first : left->an_ungrown;
 	const nsec_t now = hint_now(h), still = now - all->changed_at;
 	struct setback s = {0};
 
