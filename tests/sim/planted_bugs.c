@@ -44,6 +44,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_STAT_ONE_REPLICA), BY_SCENARIO("a9-stat-quorum")},
         {"seals-per-site", "A3: recovery counts sites, not servers of the block",
          BUGS(VOLUME_BUG_SEAL_SITES), BY_SCENARIO("a3")},
+        {"move-partial", "A3: a move closes a server for a block that waits for the others",
+         BUGS(VOLUME_BUG_MOVE_PARTIAL), BY_SCENARIO("a3-move")},
         {"no-stand-in", "A3: a flush waits for the next recovery, and that for the flush",
          BUGS(VOLUME_BUG_NO_STAND_IN), BY_SCENARIO("a3-flush")},
         {"blanks-awaited", "A3: or for two new disks",

@@ -70,6 +70,9 @@ bool move_go(struct file *f)
 {
 	bool leaves_copies;
 
+	/* The close of a target would also cover its blocks that wait for a recovery (trap A3). */
+	if (f->recovery.partial)
+		return false;
 	if (!f->repair.to_move.wanted || f->lease.phase != PHASE_IDLE || f->lease.recalled ||
 	    move_others_lag(f))
 		return false;
