@@ -181,6 +181,9 @@ enum leaseless_bug {
 	VOLUME_BUG_GIVEN_UP_READS_ON, /* L6: ... or by a read that was under way */
 	VOLUME_BUG_GIVEN_UP_STAYS,    /* L6: a reclaim after a partial recovery does not resume that release */
 	VOLUME_BUG_MOVE_PARTIAL,      /* A3: a move closes its target for blocks that wait */
+	VOLUME_BUG_PINNED_CLOSED,     /* A3: ... or a recovery, for those that only a snapshot has */
+	VOLUME_BUG_SIZE_PARTIAL,      /* A3: a lost size is found without the blocks that wait */
+	VOLUME_BUG_BUFFER_TRUSTED,    /* A1: a move closes a stale block that has a buffered write */
 	VOLUME_BUG_NO_STAND_IN,       /* A3: after a partial recovery, a flush cannot use who is back */
 	VOLUME_BUG_BLANKS_AWAITED,    /* A3: ... or waits for new disks, which only the next recovery fills */
 	VOLUME_BUG_TESTS_ONCE,        /* M1: QEMU's test fails on a lock that was closed a moment ago */

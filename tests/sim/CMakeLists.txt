@@ -61,7 +61,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		checks/check_space.c checks/check_trash.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
 		scenarios/scenario.c scenarios/stage.c
 		scenarios/data/backup.c scenarios/data/cold_index.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
-		scenarios/data/recover_again.c
+		scenarios/data/closes.c scenarios/data/recover_again.c
 		scenarios/data/lapses.c scenarios/data/long_links.c
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/read_ahead.c
 		scenarios/data/recovery.c scenarios/data/restart.c

@@ -8,7 +8,7 @@
  *   LOG     the intent log, if the file has one (recovery_log.c)
  *   ATTR    the attribute record: size, times, the pending trim
  *   CLOSE   `closed` = E durable on them, except for blocks on which a server is not proven equal, and
- *           for every block below the size that waits, with a record or without
+ *           for every block that waits, with a record or without, up to the size or that of a snapshot
  *
  * Invariants:
  * - seals count per block, never per site;
@@ -22,7 +22,7 @@
  *   all its servers here with what they had, and the others had time to come; it gets a copy of every block
  *   before that is served, so that from then on all is as ever;
  * - a block with too few known replicas waits, and while there is one the file is unclean and
- *   does not grow. Above the size there is nothing flushed to wait for: the record was decided.
+ *   does not grow. Above the size only snapshots have something to wait for: the record was decided.
  *   Blocks that wait are named one by one, so a file of very many blocks waits as a whole. */
 #include <stdlib.h>
 
@@ -96,12 +96,22 @@ bool rec_partial(struct recovery *r)
 	return rec_some_wait(r, false);
 }
 
+/* The blocks that may have data: those below `size`, and those that a snapshot keeps after a truncation. */
+static uint64_t blocks_in_use(const struct file *f, uint64_t size)
+{
+	const struct span pins = f->blocks.pinned ? f->blocks.pinned->pins : (struct span){0};
+
+	for (unsigned i = 0; i < pins.len / PIN_BYTES; i++)
+		size = MAX(size, pin_at(pins, i).size);
+	return DIV_UP(size, file_block_bytes(f));
+}
+
 /* True if the file has too many blocks to recover without the missing servers. A CLOSE has to name every
  * block that waits, even one that no server has a record of, and has room for a limited number. */
 static bool too_large(struct recovery *r, uint64_t size)
 {
 	struct file *f = r->f;
-	uint64_t blocks = DIV_UP(MAX(size, f->inode.current.size), file_block_bytes(f));
+	uint64_t blocks = blocks_in_use(f, MAX(size, f->inode.current.size));
 
 	for (unsigned k = 0; k < r->servers; k++) {
 		const struct rec_server *s = &r->server[k];
@@ -492,11 +502,12 @@ static int by_number(const void *a, const void *b)
 static uint32_t waiting_blocks(struct recovery *r, server_id_t id, uint8_t **bytes, uint32_t n)
 {
 	struct file *f = r->f;
+	const uint64_t blocks = blocks_in_use(f, r->attr.size);
 	uint32_t added = 0;
 
 	if (!rec_partial(r))
 		return 0;
-	for (uint64_t no = 0; no < DIV_UP(r->attr.size, file_block_bytes(f)); no++) {
+	for (uint64_t no = 0; no < blocks; no++) {
 		server_id_t server[SLOTS];
 		struct rec_block *rb;
 		unsigned known = 0, mine = 0;
@@ -538,8 +549,19 @@ static void close_send(struct recovery *r, struct rec_server *s)
 	mem_free(bytes);
 }
 
+/* The next recovery does not go on without the missing servers. */
+static void wait_as_whole(struct recovery *r)
+{
+	r->f->recovery.whole = true;
+	recovery_fail(r->f);
+}
+
 static void rec_close(struct recovery *r)
 {
+	if (r->attr_search && rec_partial(r)) {
+		wait_as_whole(r); /* a block that waits may be the one that tells the size */
+		return;
+	}
 	if (r->attr_search && rec_list_rest(r, 0))
 		return; /* each block may tell how far the file reached */
 	if (r->attr_search)
@@ -548,8 +570,7 @@ static void rec_close(struct recovery *r)
 	if (rec_list_rest(r, MIN(r->attr.size, r->attr.trim_from) / file_block_bytes(r->f)))
 		return; /* recovery_apply() writes zeros there */
 	if (rec_partial(r) && too_large(r, r->attr.size)) {
-		r->f->recovery.whole = true;
-		recovery_fail(r->f);
+		wait_as_whole(r);
 		return;
 	}
 	r->phase = REC_CLOSE;

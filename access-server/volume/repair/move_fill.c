@@ -320,14 +320,14 @@ static void copy_more(struct fill *fill)
 
 /* --- comparing --- */
 
-/* True if the target already has one of the three replicas of the block, but an old one from before this
- * epoch. Closed in this epoch, it would outrank the others. */
-static bool lags_there(struct fill *fill, uint64_t no, struct version here)
+/* True if the target already has one of the three replicas of the block, but a stale one. Closed in this epoch,
+ * it would outrank the others. A write of this epoch is no remedy, since it may never reach them. */
+static bool lags_there(struct fill *fill, uint64_t no)
 {
 	server_id_t now[SLOTS];
 	unsigned i;
 
-	if (here.epoch >= fill->f->lease.epoch || !file_place(fill->f, no, now))
+	if (!file_place(fill->f, no, now))
 		return false;
 	i = slot_of_server(now, target(fill)->id);
 	return i < SLOTS && (stale_get(&fill->f->blocks.stale, no) >> i & 1);
@@ -396,7 +396,7 @@ static void compare(struct fill *fill)
 
 		i += ours;
 		j += theirs;
-		lags |= lags_there(fill, no, here);
+		lags |= lags_there(fill, no);
 		fill->strays = fill->strays || (theirs && is_stray(fill, no));
 		if (version_eq(here, there) || !comes(fill, no, target(fill)->id, &leaves))
 			continue;

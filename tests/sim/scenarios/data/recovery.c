@@ -233,48 +233,6 @@ void scenario_a3_seek(struct cluster *c)
 	stage_end(c);
 }
 
-void shape_a3_move(struct shape *s)
-{
-	shape_two_cores(s);
-	s->moves = true;
-}
-
-/* That server has missed the last write, and a drain of its neighbour brings it the file's other blocks. The two
- * that are away are drained as well, and come back later. */
-void scenario_a3_move(struct cluster *c)
-{
-	server_id_t away[2], left = 0, neighbour = 0;
-	struct client *a, *b;
-	uint64_t no, other;
-
-	stage_begin(c, 1, &a, 2, &b);
-	no = a3_waiting_block(c, away, &other);
-	if (no == UINT64_MAX)
-		return;
-	for (unsigned s = 1; s <= 3; s++) {
-		if (stage_replica(c, 1, no, s) == away[0] || stage_replica(c, 1, no, s) == away[1])
-			continue;
-		left = stage_replica(c, 1, no, s);
-		neighbour = cluster_core_id(s, left == cluster_core_id(s, 0));
-	}
-	stage_expect(c, stage_write(a, 1, 0, 48, true) == 0, "first write");
-	stage_wait(c, 100 * NSEC_MSEC);
-	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), left);
-	stage_expect(c, stage_write(a, 1, (uint32_t)no * 16, 1, true) == 0, "second write");
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, away[0], false);
-	stage_crash(c, away[1], false);
-	stage_expect(c, stage_read(b, 1, (uint32_t)other * 16, 1) == 0, "B reads a block that is there");
-	stage_drain(c, away[0]);
-	stage_drain(c, away[1]);
-	stage_drain(c, neighbour);
-	stage_wait(c, 10 * NSEC_SEC);
-	stage_restart(c, away[0]);
-	stage_restart(c, away[1]);
-	stage_expect(c, stage_read(b, 1, (uint32_t)no * 16, 1) == 0, "B reads the block that has waited");
-	stage_end(c);
-}
-
 /* The only server of the block that is there has missed the last write. It must not decide alone: the other two
  * come back with what was flushed. */
 void scenario_a3_lagging(struct cluster *c)

@@ -1,0 +1,176 @@
+/* Traps A1 and A3: a close must not cover a block of which its server lacks the newest version. Sites 1 to 3 have
+ * several core servers each. A writes file 1 in site 1, and B is in site 2. */
+
+#include "tests/sim/scenarios/snapshots/shots.h"
+
+#define FILE 1u
+
+struct waiting {
+	uint64_t no, other; /* the block that is to wait, and one that does not */
+	server_id_t away[2]; /* two of its servers, */
+	server_id_t left; /* ... and the third */
+};
+
+void shape_closes(struct shape *s)
+{
+	shape_shots(s);
+	s->cores_per_site = 2;
+	s->moves = true;
+}
+
+void shape_closes_three(struct shape *s)
+{
+	shape_closes(s);
+	s->cores_per_site = 3;
+}
+
+static server_id_t neighbour_of(struct cluster *c, server_id_t id)
+{
+	const unsigned site = cluster_find(c, id)->site;
+
+	return cluster_core_id(site, id == cluster_core_id(site, 0));
+}
+
+static void find_waiting(struct cluster *c, struct waiting *w)
+{
+	w->no = a3_waiting_block(c, w->away, &w->other);
+	w->left = 0;
+	shots_need(c, w->no != UINT64_MAX, "a block that can wait alone");
+	for (unsigned site = 1; site <= 3; site++) {
+		const server_id_t id = stage_replica(c, FILE, w->no, site);
+
+		if (id != w->away[0] && id != w->away[1])
+			w->left = id;
+	}
+}
+
+static uint32_t first_page(uint64_t block)
+{
+	return (uint32_t)block * BLOCK_PAGES;
+}
+
+static void pass_by(struct cluster *c, server_id_t id)
+{
+	stage_drop(c, MSG_TYPE_write, 0, id);
+	stage_drop(c, MSG_TYPE_install, 0, id);
+}
+
+static void lose_writer_and_two(struct cluster *c, const struct waiting *w)
+{
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, w->away[0], false);
+	stage_crash(c, w->away[1], false);
+	stage_lift(c);
+}
+
+static void bring_back(struct cluster *c, const struct waiting *w)
+{
+	stage_restart(c, w->away[0]);
+	stage_restart(c, w->away[1]);
+}
+
+/* The server that is left has missed the last write, and a drain of its neighbour brings it the file's other
+ * blocks. The two that are away are drained as well, and come back later. */
+void scenario_a3_move(struct cluster *c)
+{
+	struct client *a, *b;
+	struct waiting w;
+
+	stage_begin(c, 1, &a, 2, &b);
+	find_waiting(c, &w);
+	shots_write(a, FILE, 0, ALL_PAGES);
+	stage_wait(c, 100 * NSEC_MSEC);
+	pass_by(c, w.left);
+	shots_write(a, FILE, first_page(w.no), 1);
+	lose_writer_and_two(c, &w);
+	stage_expect(c, stage_read(b, FILE, first_page(w.other), 1) == 0, "B reads a block that is there");
+	stage_drain(c, w.away[0]);
+	stage_drain(c, w.away[1]);
+	stage_drain(c, neighbour_of(c, w.left));
+	stage_wait(c, 10 * NSEC_SEC);
+	bring_back(c, &w);
+	stage_expect(c, stage_read(b, FILE, first_page(w.no), 1) == 0, "B reads the block that has waited");
+	stage_end(c);
+}
+
+/* It has never got the block, which only a snapshot has any more, since the file was truncated. */
+void scenario_a3_pinned(struct cluster *c)
+{
+	struct client *a, *b;
+	struct image *snapshot;
+	struct waiting w;
+
+	stage_begin(c, 1, &a, 2, &b);
+	find_waiting(c, &w);
+	pass_by(c, w.left);
+	shots_write(a, FILE, 0, ALL_PAGES);
+	snapshot = shots_snapshot(a, FILE);
+	stage_expect(c, stage_truncate(a, FILE, first_page(w.no)) == 0 && stage_sync(a, FILE) == 0, "truncate");
+	lose_writer_and_two(c, &w);
+	stage_expect(c, stage_stat(b, FILE, false) == 0, "B recovers the file");
+	stage_wait(c, NSEC_SEC);
+	bring_back(c, &w);
+	shots_await_repair(c, FILE);
+	shots_read(b, snapshot);
+	stage_end(c);
+}
+
+/* Finds a block of which two servers have no attribute record. */
+static bool find_apart(struct cluster *c, struct waiting *w)
+{
+	for (w->no = 0; w->no < ALL_PAGES / BLOCK_PAGES; w->no++) {
+		unsigned n = 0;
+
+		for (unsigned site = 1; site <= 3 && n < 2; site++)
+			if (stage_replica(c, FILE, w->no, site) != stage_replica(c, FILE, BLOCK_ATTR, site))
+				w->away[n++] = stage_replica(c, FILE, w->no, site);
+		if (n == 2)
+			return true;
+	}
+	return false;
+}
+
+/* The block is the file's last one, and no replica can read the record with its size. */
+void scenario_a3_sizeless(struct cluster *c)
+{
+	struct client *a, *b;
+	struct waiting w;
+
+	stage_begin(c, 1, &a, 2, &b);
+	shots_need(c, find_apart(c, &w), "a block apart from the attribute record");
+	shots_write(a, FILE, 0, first_page(w.no + 1));
+	stage_wait(c, 35 * NSEC_SEC); /* a checkpoint takes the record to the data files */
+	for (unsigned site = 1; site <= 3; site++)
+		stage_rot_attr(c, stage_replica(c, FILE, BLOCK_ATTR, site));
+	lose_writer_and_two(c, &w);
+	stage_begin_read(b, FILE, first_page(w.no), 1);
+	(void)stage_finish(b, 8 * NSEC_SEC);
+	bring_back(c, &w);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B reads the block when its servers are back");
+	stage_end(c);
+}
+
+/* A server has missed a synced write of the last epoch. B has a further one in its buffer only, when a drain of
+ * that server's neighbour closes it. Then B dies. */
+void scenario_a1_buffered(struct cluster *c)
+{
+	struct client *a, *b, *reader;
+	server_id_t lags;
+
+	stage_begin(c, 1, &a, 2, &b);
+	lags = stage_replica(c, FILE, 0, 3);
+	shots_write(a, FILE, 0, BLOCK_PAGES);
+	stage_wait(c, 100 * NSEC_MSEC);
+	pass_by(c, lags);
+	shots_write(a, FILE, 0, 1);
+	stage_expect(c, stage_read(b, FILE, 0, 1) == 0, "A gives the file back");
+	stage_drop(c, MSG_TYPE_write, cluster_access_id(2), 0);
+	stage_expect(c, stage_write(b, FILE, 1, 1, false) == 0, "a write that gets nowhere");
+	stage_drain(c, neighbour_of(c, lags));
+	stage_wait(c, 10 * NSEC_SEC);
+	stage_crash(c, cluster_access_id(2), true);
+	stage_lift(c);
+	reader = stage_client(c, 3);
+	stage_expect(c, stage_open(reader, FILE) == 0 && stage_read(reader, FILE, 0, 1) == 0, "a recovery");
+	stage_end(c);
+}
