@@ -145,6 +145,9 @@ static void punch_portion(struct scan_op *op)
 
 	zero_range(f, op->scan, range_start(req), end);
 	attr_touch(f);
+	/* A portion has no entry in the ledger, so earlier ones must not stay there for the size. */
+	if (f->inode.size_dirty)
+		(void)attr_write(f);
 	file_hurry(f);
 	req->seek_off = end;
 	rs(req)->n = f->blocks.n;
