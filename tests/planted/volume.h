@@ -184,6 +184,8 @@ enum leaseless_bug {
 	VOLUME_BUG_PINNED_CLOSED,     /* A3: ... or a recovery, for those that only a snapshot has */
 	VOLUME_BUG_SIZE_PARTIAL,      /* A3: a lost size is found without the blocks that wait */
 	VOLUME_BUG_BUFFER_TRUSTED,    /* A1: a move closes a stale block that has a buffered write */
+	VOLUME_BUG_TARGET_TRUSTED,    /* A8: a move goes on with a target that has been away */
+	VOLUME_BUG_LOSS_REACCEPTED,   /* P1: a loss stays accepted while a guest holds the file */
 	VOLUME_BUG_NO_STAND_IN,       /* A3: after a partial recovery, a flush cannot use who is back */
 	VOLUME_BUG_BLANKS_AWAITED,    /* A3: ... or waits for new disks, which only the next recovery fills */
 	VOLUME_BUG_TESTS_ONCE,        /* M1: QEMU's test fails on a lock that was closed a moment ago */

@@ -255,6 +255,7 @@ struct recovery *recovery_adopt(struct file *f)
 	struct recovery *r = f->recovery.run;
 	struct rec_block *rb, *next;
 
+	f->recovery.accepted = f->recovery.accept;
 	if (f->recovery.accept)
 		log_accepted(r);
 
@@ -699,6 +700,7 @@ void recovery_ordered(struct file *f, const struct msg_r_lease *grant)
 
 void recovery_lease_ends(struct file *f)
 {
+	f->recovery.accepted = false;
 	recovery_abort(f);
 	f->recovery.partial = false;
 	f->recovery.log_waits = LOG_WAITS_NOT;

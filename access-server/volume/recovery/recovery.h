@@ -16,6 +16,7 @@ struct file_recovery {
 	uint64_t *refused;    /* blocks whose newest version is on one server only, and unreadable */
 	unsigned refused_n;
 	bool accept;          /* recovery may take what is left: the operator accepts the loss */
+	bool accepted;        /* ... and it has done so, but no release has ended that consent yet */
 	bool attr_wait_all;   /* the next recovery waits for all servers that may have an attribute record */
 	bool whole;           /* too many blocks would wait: recovery needs all servers */
 	bool log;             /* the grant says that it has an intent log, */

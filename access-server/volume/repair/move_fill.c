@@ -131,6 +131,25 @@ void fill_pause(struct file *f)
 		fill_stop(f);
 }
 
+/* A server that was away may have a new disk. The close that is still being sent would call that complete, and
+ * one that was answered says nothing of it. So the move begins again, with its seals (trap A8). */
+void fill_peer_down(struct volume *v, server_id_t peer)
+{
+	struct file *f;
+
+	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next) {
+		const struct fill *fill = f->repair.fill;
+		bool begun = false;
+
+		for (unsigned i = 0; fill && i < fill->targets; i++)
+			begun |= fill->target[i].id == peer && fill->target[i].listed;
+		if (!begun || f->lease.phase == PHASE_RELEASE)
+			continue;
+		fill_stop(f);
+		resync_schedule(f, 0);
+	}
+}
+
 /* --- the end of a target: it is complete but for what it lacks --- */
 
 static void failed(struct fill *fill)

@@ -494,22 +494,39 @@ static bool list_narrows(const struct file *f)
 	return f->quorums.granted && f->quorums.list & ~f->quorums.granted && !f->blocks.unclean;
 }
 
+/* The operator's consent to a loss holds for every recovery until a clean release. A guest keeps its file for
+ * months, and a later recovery by the servers that were given up would drop all that it has written. */
+static bool ends_consent(const struct file *f)
+{
+	return f->recovery.accepted && !f->repair.only && !f->blocks.unclean && !f->ledger.inherited &&
+	       f->lease.phase == PHASE_IDLE && !f->lease.recalled && !list_narrows(f);
+}
+
+static void give_up(struct repair *r)
+{
+	if (r->copies && !r->lost_page)
+		repair_note_server(r->f, r->copies->server[r->copies->to]);
+	fill_note_setback(r->f);
+	file_report(r->f, OUTCOME_RELEASE);
+}
+
 static void repair_run(struct file *f)
 {
 	struct repair *r = f->repair.run;
 
 	if (!may_run(f))
 		return;
+	if (ends_consent(f)) {
+		file_report(f, OUTCOME_RELEASE);
+		return;
+	}
 	if (!r) {
 		r = f->repair.run = mem_new(sizeof(*r));
 		r->f = f;
 		r->success_at = f->v->now;
 	}
 	if (hopeless(r)) {
-		if (r->copies && !r->lost_page)
-			repair_note_server(f, r->copies->server[r->copies->to]);
-		fill_note_setback(f);
-		file_report(f, OUTCOME_RELEASE);
+		give_up(r);
 		return;
 	}
 	bad_pages_take(f);

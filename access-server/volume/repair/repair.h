@@ -93,6 +93,7 @@ void setback_report(const struct volume *v, struct msg_heartbeat *hb);
 bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map); /* vol_move() */
 void move_refused(struct file *f); /* by the catalog: the next release moves nothing */
 void fill_note_write(struct file *f, uint64_t no);
+void fill_peer_down(struct volume *v, server_id_t peer);
 void fill_confirm(struct file *f); /* before a release: ends the move if a replica that stays lags */
 /* Makes the release carry out the move. `stale` is a copy of the stale map, and becomes what is stale after
  * the move. False: there is nothing to move. */

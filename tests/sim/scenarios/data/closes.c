@@ -1,6 +1,8 @@
-/* Traps A1 and A3: a close must not cover a block of which its server lacks the newest version. Sites 1 to 3 have
- * several core servers each. A writes file 1 in site 1, and B is in site 2. */
+/* Traps A1, A3 and A8: a close must not cover a block of which its server lacks the newest version. Each site
+ * has several core servers. A writes file 1 in site 1, and B is in site 2. */
 
+#include "access-server/volume/volume.h"
+#include "tests/sim/operators/mover.h"
 #include "tests/sim/scenarios/snapshots/shots.h"
 
 #define FILE 1u
@@ -172,5 +174,78 @@ void scenario_a1_buffered(struct cluster *c)
 	stage_lift(c);
 	reader = stage_client(c, 3);
 	stage_expect(c, stage_open(reader, FILE) == 0 && stage_read(reader, FILE, 0, 1) == 0, "a recovery");
+	stage_end(c);
+}
+
+/* A server of site 2 that has two blocks of the file, and the first of them. */
+static server_id_t find_two_blocks(struct cluster *c, uint64_t *first)
+{
+	const server_id_t of_1 = stage_replica(c, FILE, 1, 2);
+
+	*first = of_1 == stage_replica(c, FILE, 2, 2) ? 1 : 0;
+	return stage_replica(c, FILE, *first, 2);
+}
+
+/* The target of a move gets a new disk while its close is unanswered. A repair then gives it the same seal. */
+void scenario_a8_target_closing(struct cluster *c)
+{
+	struct stage_rule *closes;
+	struct client *a, *b;
+	server_id_t target;
+	uint64_t no;
+
+	stage_begin(c, 1, &a, 2, &b);
+	target = find_two_blocks(c, &no);
+	shots_write(a, FILE, 0, ALL_PAGES);
+	stage_wait(c, 100 * NSEC_MSEC);
+	shots_write(b, FILE, first_page(no), 1);
+	closes = stage_drop(c, MSG_TYPE_close, 0, target);
+	stage_drain(c, neighbour_of(c, target));
+	shots_need(c, stage_await_hit(c, closes, 2000, 10 * NSEC_MSEC), "the move closes its target");
+	stage_crash(c, target, true);
+	shots_write(b, FILE, first_page(no), 1);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0); /* or the leader recalls the file for the new disk */
+	node_wipe(cluster_find(c, target));
+	stage_restart(c, target);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_install, 0, target); /* the rest of the repair is slow */
+	closes->times = 0;
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_lift(c);
+	shots_read_file(b, FILE);
+	stage_end(c);
+}
+
+void shape_closes_spare(struct shape *s)
+{
+	shape_closes(s);
+	s->sites = 4;
+}
+
+/* A replica moves to another site. The first server there gets a new disk after its close, while the second one
+ * does not answer. */
+void scenario_a8_target_closed(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	const uint16_t to = mover_look(c) ? mover_spare(c, FILE) : 0;
+	struct stage_rule *seals;
+	struct store_file rec;
+	struct node *first;
+
+	shots_need(c, to != 0, "a site without the file");
+	first = stage_core(c, to, 0);
+	seals = stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(to, 1));
+	shots_need(c, vol_move(a->n->volume, c->hist.file[FILE].ino, c->hist.file[FILE].site[2], to, 0),
+	           "a move");
+	node_after(a->n);
+	shots_need(c, stage_await_hit(c, seals, 2000, 10 * NSEC_MSEC), "the first target is closed");
+	stage_replace_disk(c, first->id);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_lift(c);
+	stage_wait(c, 20 * NSEC_SEC);
+	shots_need(c, mover_look(c) && c->hist.file[FILE].site[2] == to, "the file moves");
+	stage_expect(c, store_get_file(first->store, c->hist.file[FILE].ino, &rec) && rec.complete,
+	             "P1: a file that has moved is whole at its new place");
 	stage_end(c);
 }

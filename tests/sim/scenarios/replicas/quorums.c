@@ -279,6 +279,34 @@ void scenario_rooms_accept(struct cluster *c)
 	accept_and_see_it_end(c, b);
 }
 
+/* The guest keeps the file. The consent must not serve for a later recovery by the room that was given up. */
+void scenario_rooms_accept_used(struct cluster *c)
+{
+	struct client *a, *b;
+	struct node *leader;
+
+	begin_without_2(c, &a, &b);
+	write_alone(a, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	burn_room_1(c);
+	stage_begin_write(b, 1, 0, 1, true);
+	stage_wait(c, NSEC_SEC);
+	leader = stage_need_leader(c);
+	stage_expect(c, !hint_accept_loss(leader->hint, c->hist.file[1].ino), "the loss is accepted");
+	node_after(leader);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "room 2 goes on");
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_expect(c, stage_write(b, 1, 1, 1, true) == 0, "and writes alone");
+	rooms_lose_data(c, 2);
+	stage_restart(c, CORE_1);
+	stage_restart(c, cluster_access_id(1));
+	stage_wait(c, 8 * NSEC_SEC);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, 1) == 0, "open");
+	rooms_expect_waits(a, 1, 1);
+	stage_end(c);
+}
+
 /* The consent arrives while the file is held for that. Its release is clean, and has repaired nothing. */
 void scenario_rooms_accept_held(struct cluster *c)
 {
