@@ -211,6 +211,7 @@ void lag_decode(struct file *f, struct span stale); /* from a grant */
 /* Such runs become servers again. False: no replica is left, and only a recovery can tell which are good. */
 bool lag_spread_runs(struct file *f);
 void lag_prepare_release(struct file *f);
+bool lag_release_is_clean(struct file *f); /* if it were made now */
 void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
 void lag_note_lost_disk(struct file *f); /* a server that is out of sync has turned out to have lost data */

@@ -187,6 +187,22 @@ void lag_prepare_release(struct file *f)
 		f->blocks.unclean = true;
 }
 
+bool lag_release_is_clean(struct file *f)
+{
+	struct stale_map before;
+	bool clean;
+
+	if (f->blocks.unclean)
+		return false;
+	stale_copy(&before, &f->blocks.stale);
+	lag_prepare_release(f);
+	clean = !f->blocks.unclean;
+	f->blocks.unclean = false;
+	lag_keep(f, &before);
+	stale_fini(&before);
+	return clean;
+}
+
 /* If every possible block is stale, a server of that site did not count when the file was given back. Then
  * all servers of the site are proven again. */
 bool lag_spread_runs(struct file *f)

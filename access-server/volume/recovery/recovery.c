@@ -352,8 +352,7 @@ static void attr_found(struct recovery *r, struct version at)
 		at = f->inode.reported;
 	}
 	HASH_ITER(hh, r->blocks, rb, next)
-		if (rb->no < BLOCK_LOG && !rb->waits && rb->pages > 0 &&
-		    version_cmp(rb->winner.version, at) > 0)
+		if (rb->no < BLOCK_LOG && rb->pages > 0 && version_cmp(rb->winner.version, at) > 0)
 			r->attr.size = MAX(r->attr.size, (rb->no + 1) * file_block_bytes(f));
 	vol_log(f->v, "volume.attr_record",
 	        "file=%" PRIu64 ": no replica can read its newest attribute record; going on with %s, size %"

@@ -143,9 +143,10 @@ void fill_peer_down(struct volume *v, server_id_t peer)
 
 		for (unsigned i = 0; fill && i < fill->targets; i++)
 			begun |= fill->target[i].id == peer && fill->target[i].listed;
-		if (!begun || f->lease.phase == PHASE_RELEASE)
+		if (!begun)
 			continue;
 		fill_stop(f);
+		file_settle(f); /* records were kept for its copies */
 		resync_schedule(f, 0);
 	}
 }
@@ -339,8 +340,15 @@ static void copy_more(struct fill *fill)
 
 /* --- comparing --- */
 
-/* True if the target already has one of the three replicas of the block, but a stale one. Closed in this epoch,
- * it would outrank the others. A write of this epoch is no remedy, since it may never reach them. */
+/* True if a quorum has a version of this epoch. A write that is only buffered may never reach them. */
+static bool is_flushed_in_epoch(struct file *f, uint64_t no, struct version newest)
+{
+	const struct block *b = block_find(f, no);
+
+	return (b && b->unflushed ? b->unflushed->before : newest).epoch >= f->lease.epoch;
+}
+
+/* True if the target already has one of the three replicas of the block, but a stale one. */
 static bool lags_there(struct fill *fill, uint64_t no)
 {
 	server_id_t now[SLOTS];
@@ -415,7 +423,11 @@ static void compare(struct fill *fill)
 
 		i += ours;
 		j += theirs;
-		lags |= lags_there(fill, no);
+		/* A close would let a stale block outrank those of earlier epochs. It would also end the
+		 * exception that keeps readers of snapshots from a new disk's holes (trap S9). */
+		if (!is_flushed_in_epoch(fill->f, no, here) ||
+		    (fill->f->blocks.pinned && theirs && version_eq(there, VERSION_NONE)))
+			lags |= lags_there(fill, no);
 		fill->strays = fill->strays || (theirs && is_stray(fill, no));
 		if (version_eq(here, there) || !comes(fill, no, target(fill)->id, &leaves))
 			continue;

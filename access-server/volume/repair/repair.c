@@ -495,11 +495,15 @@ static bool list_narrows(const struct file *f)
 }
 
 /* The operator's consent to a loss holds for every recovery until a clean release. A guest keeps its file for
- * months, and a later recovery by the servers that were given up would drop all that it has written. */
-static bool ends_consent(const struct file *f)
+ * months, and a later recovery by the servers that were given up would drop all that it has written. But the
+ * consent is still needed to go on alone while their quorums are listed. */
+static bool ends_consent(struct file *f)
 {
-	return f->recovery.accepted && !f->repair.only && !f->blocks.unclean && !f->ledger.inherited &&
-	       f->lease.phase == PHASE_IDLE && !f->lease.recalled && !list_narrows(f);
+	if (!f->recovery.accepted || f->repair.only || f->ledger.inherited || f->lease.phase != PHASE_IDLE ||
+	    f->lease.recalled)
+		return false;
+	return (f->quorums.granted ? !list_narrows(f) : lag_leaves(f, f->blocks.usual)) &&
+	       lag_release_is_clean(f);
 }
 
 static void give_up(struct repair *r)

@@ -334,3 +334,20 @@ void scenario_late_site(struct cluster *c)
 	stage_expect(c, maker->finished, "the files are made");
 	stage_end(c);
 }
+
+/* A disk takes nothing more, as if it were full, while a guest writes. Another disk in its site is the remedy,
+ * so the blocks that are stale there must not hold the move up. */
+void scenario_a4_grown_stale(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+
+	write_all(c, a);
+	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(3, 0));
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(3, 0));
+	write_all(c, a);
+	stage_wait(c, 5 * NSEC_SEC);
+	(void)grown_add(c, 3);
+	grown_fill(c);
+	stage_lift(c);
+	stage_end(c);
+}
