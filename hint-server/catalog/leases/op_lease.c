@@ -301,6 +301,13 @@ static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg
 	       (writer && locks_of_others(c, op));
 }
 
+/* True if a loss was accepted, and no recovery has followed. A holder that went on would leave that consent to
+ * a recovery at any later time. */
+static bool awaits_accepting(struct catalog *c, const struct inode *i)
+{
+	return catalog_level(c) >= LEVEL_CONSENT_KEPT && !(i->flags & INO_RECOVER) && accept_asked(c, i->ino);
+}
+
 enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_reclaim *op = &m->op_reclaim;
@@ -328,6 +335,8 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	/* An unclean file belongs to some dead holder. If our own server was granted it since, its epoch is
 	 * another one. */
 	if (op->epoch != 0 && (i.epoch != op->epoch || (!exclusive && i.holder != op->session)))
+		return STATUS_LOST;
+	if (op->epoch != 0 && exclusive && awaits_accepting(c, &i))
 		return STATUS_LOST;
 	if (catalog_turn_in_the_way(c, m))
 		return STATUS_BUSY;

@@ -246,6 +246,12 @@ void shape_rooms_accept(struct shape *s)
 	s->recover_after = 600 * NSEC_SEC;
 }
 
+void shape_rooms_accept_stuck(struct shape *s)
+{
+	shape_rooms_accept(s);
+	s->upgrade = s->previous = false; /* it needs LEVEL_CONSENT_KEPT */
+}
+
 static void burn_room_1(struct cluster *c)
 {
 	rooms_lose_data(c, 1);
@@ -305,6 +311,33 @@ void scenario_rooms_accept_used(struct cluster *c)
 	stage_expect(c, stage_open(a, 1) == 0, "open");
 	rooms_expect_waits(a, 1, 1);
 	stage_end(c);
+}
+
+/* The holder cannot flush, so its session is ended for the consent. If it reclaimed the file, the guest would
+ * go on waiting, and the consent would stay for a recovery months later. */
+void scenario_rooms_accept_stuck(struct cluster *c)
+{
+	struct client *a, *b;
+	struct node *leader;
+	uint64_t epoch;
+
+	begin_without_2(c, &a, &b);
+	write_alone(b, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, CORE_1, true);
+	stage_restart(c, CORE_2);
+	stage_begin_write(b, 1, 0, 1, true);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	leader = stage_need_leader(c);
+	stage_expect(c, !hint_accept_loss(leader->hint, c->hist.file[1].ino), "the loss is accepted");
+	node_after(leader);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_lift(c);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, !b->busy, "the guest waits no longer");
+	stage_expect(c, catalog_accepted(stage_catalog(c), c->hist.file[1].ino, &epoch) && epoch != 0,
+	             "P1: a recovery has used the consent up");
 }
 
 /* The consent arrives while the file is held for that. Its release is clean, and has repaired nothing. */
