@@ -379,6 +379,7 @@ void vol_peer_down(struct volume *v, server_id_t peer)
 	vol_enter(v);
 	releases_peer_down(v, peer);
 	peer_disconnected(v, peer);
+	proofs_peer_down(v, peer);
 	fill_peer_down(v, peer);
 	quorums_peer_changed(v);
 	vol_step(v);

@@ -424,9 +424,10 @@ static void compare(struct fill *fill)
 		i += ours;
 		j += theirs;
 		/* A close would let a stale block outrank those of earlier epochs. It would also end the
-		 * exception that keeps readers of snapshots from a new disk's holes (trap S9). */
+		 * exception that keeps readers of snapshots from a block that a new disk lacks, or has
+		 * only up to a pin (traps S6, S9). */
 		if (!is_flushed_in_epoch(fill->f, no, here) ||
-		    (fill->f->blocks.pinned && theirs && version_eq(there, VERSION_NONE)))
+		    (fill->f->blocks.pinned && theirs && there.n == 0))
 			lags |= lags_there(fill, no);
 		fill->strays = fill->strays || (theirs && is_stray(fill, no));
 		if (version_eq(here, there) || !comes(fill, no, target(fill)->id, &leaves))

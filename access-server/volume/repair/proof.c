@@ -28,6 +28,22 @@ void prove_end(struct repair *r)
 	r->server = 0;
 }
 
+/* It may come back with a new disk before the next look, and the close must not call that complete. */
+void proofs_peer_down(struct volume *v, server_id_t peer)
+{
+	struct file *f;
+
+	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next) {
+		struct repair *r = f->repair.run;
+
+		if (r && r->server == peer) {
+			prove_end(r);
+			r->turn++;
+			resync_schedule(f, 0);
+		}
+	}
+}
+
 /* The install of a block ends its exception, unless it came before the CLOSE. Then the block would stay one,
  * and no snapshot could be read there (trap S9). So it is copied once more. */
 static bool copy_exceptions_anew(struct repair *r)

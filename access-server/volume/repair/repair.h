@@ -84,6 +84,10 @@ void background_used(struct file *f);  /* a program here uses the file: its leas
 
 void pins_step(struct file *f); /* of a stamped file */
 
+/* --- proof.c --- */
+
+void proofs_peer_down(struct volume *v, server_id_t peer);
+
 /* --- setback.c --- */
 
 void setback_report(const struct volume *v, struct msg_heartbeat *hb);

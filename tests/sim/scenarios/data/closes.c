@@ -123,9 +123,14 @@ static bool find_apart(struct cluster *c, struct waiting *w)
 	for (w->no = 0; w->no < ALL_PAGES / BLOCK_PAGES; w->no++) {
 		unsigned n = 0;
 
-		for (unsigned site = 1; site <= 3 && n < 2; site++)
-			if (stage_replica(c, FILE, w->no, site) != stage_replica(c, FILE, BLOCK_ATTR, site))
-				w->away[n++] = stage_replica(c, FILE, w->no, site);
+		for (unsigned site = 1; site <= 3; site++) {
+			const server_id_t id = stage_replica(c, FILE, w->no, site);
+
+			if (n < 2 && id != stage_replica(c, FILE, BLOCK_ATTR, site))
+				w->away[n++] = id;
+			else
+				w->left = id;
+		}
 		if (n == 2)
 			return true;
 	}
@@ -140,10 +145,12 @@ void scenario_a3_sizeless(struct cluster *c)
 
 	stage_begin(c, 1, &a, 2, &b);
 	shots_need(c, find_apart(c, &w), "a block apart from the attribute record");
+	pass_by(c, w.left);
 	shots_write(a, FILE, 0, first_page(w.no + 1));
 	stage_wait(c, 35 * NSEC_SEC); /* a checkpoint takes the record to the data files */
 	for (unsigned site = 1; site <= 3; site++)
-		stage_rot_attr(c, stage_replica(c, FILE, BLOCK_ATTR, site));
+		if (stage_replica(c, FILE, BLOCK_ATTR, site) != w.left)
+			stage_rot_attr(c, stage_replica(c, FILE, BLOCK_ATTR, site));
 	lose_writer_and_two(c, &w);
 	stage_begin_read(b, FILE, first_page(w.no), 1);
 	(void)stage_finish(b, 8 * NSEC_SEC);
