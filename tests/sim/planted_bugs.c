@@ -58,6 +58,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_LOSS_REACCEPTED), BY_SCENARIO("rooms-accept-used")},
         {"consent-reclaimed", "P1: or its holder reclaims the file, and no recovery ends the consent",
          BUGS(CATALOG_BUG_CONSENT_RECLAIMED), BY_SCENARIO("rooms-accept-stuck")},
+        {"undrained-alone", "P1: flushes go on without a server whose drain was undone",
+         BUGS(CATALOG_BUG_UNDRAINED_ALONE), BY_SCENARIO("drain-undone")},
         {"no-stand-in", "A3: a flush waits for the next recovery, and that for the flush",
          BUGS(VOLUME_BUG_NO_STAND_IN), BY_SCENARIO("a3-flush")},
         {"blanks-awaited", "A3: or for two new disks",

@@ -179,6 +179,8 @@ enum status drain_server(struct catalog *c, server_id_t id, enum drain_word word
 		leave_map(c, at);
 	else if (!drain && map_enter(c, &s) != STATUS_OK)
 		return STATUS_NO_SPACE;
+	if (!drain)
+		policy_drain_undone(c);
 	server_store(c, &s);
 	rebuild_reset(c, id);
 	return STATUS_OK;

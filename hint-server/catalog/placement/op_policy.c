@@ -73,6 +73,12 @@ void policy_lift_verdict(struct catalog *c)
 	policy_changed(c);
 }
 
+void policy_drain_undone(struct catalog *c)
+{
+	if (catalog_level(c) >= LEVEL_DRAIN_UNDONE)
+		policy_changed(c);
+}
+
 struct catalog_policy catalog_policy(const struct catalog *c)
 {
 	return c->policy;

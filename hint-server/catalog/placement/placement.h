@@ -56,6 +56,7 @@ void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
 int policy_read(struct catalog *c);
 void policy_begin(struct catalog *c);       /* of a new cluster */
 void policy_lift_verdict(struct catalog *c);
+void policy_drain_undone(struct catalog *c); /* holders that flush without some replicas have to ask again */
 void policy_map_changed(struct catalog *c, const struct map *before);
 
 /* --- refill.c: core servers with new disks --- */

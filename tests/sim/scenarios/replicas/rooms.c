@@ -347,24 +347,55 @@ void scenario_rooms_calm(struct cluster *c)
 	stage_end(c);
 }
 
-void scenario_drain_dead(struct cluster *c)
+/* The second of two disks dies under the writer, and is drained. */
+static void drain_dead_disk(struct client *a)
 {
 	const server_id_t dead = cluster_core_id(1, 1);
+	struct cluster *c = a->c;
+	struct node *leader;
+
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both disks");
+	stage_crash(c, dead, true);
+	expect_write_waits(a, "P1: a flush needs both copies, whoever answers");
+	leader = stage_need_leader(c);
+	stage_expect(c, hint_drain(leader->hint, dead, DRAIN_SAFE) == STATUS_NO_SPACE &&
+	                hint_drain(leader->hint, dead, DRAIN_CONFIRMED) == STATUS_OK, "only a confirmed drain");
+	stage_stop_if_failed(c);
+	node_after(leader);
+	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == 0, "the flush goes on with one copy");
+}
+
+void scenario_drain_dead(struct cluster *c)
+{
+	struct client *a, *b;
+
+	stage_begin(c, 1, &a, 2, &b);
+	drain_dead_disk(a);
+	await_health(c);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "the file is whole");
+	stage_end(c);
+}
+
+void shape_drain_undone(struct shape *s)
+{
+	shape_two_disks(s);
+	s->upgrade = s->previous = false; /* it needs LEVEL_DRAIN_UNDONE */
+}
+
+void scenario_drain_undone(struct cluster *c)
+{
 	struct client *a, *b;
 	struct node *leader;
 
 	stage_begin(c, 1, &a, 2, &b);
-	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both disks");
-	stage_crash(c, dead, true);
-	expect_write_waits(a, "P1: a flush needs both copies, whoever answers");
-	leader = stage_leader(c);
-	stage_expect(c, leader && hint_drain(leader->hint, dead, DRAIN_SAFE) == STATUS_NO_SPACE &&
-	                hint_drain(leader->hint, dead, DRAIN_CONFIRMED) == STATUS_OK, "only a confirmed drain");
-	if (c->w.failed)
-		return;
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0); /* other files have their turn to move first */
+	drain_dead_disk(a);
+	leader = stage_need_leader(c);
+	stage_expect(c, hint_drain(leader->hint, cluster_core_id(1, 1), DRAIN_UNDO) == STATUS_OK, "the undo");
 	node_after(leader);
-	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == 0, "the flush goes on with one copy");
-	await_health(c);
-	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "the file is whole");
+	stage_wait(c, NSEC_SEC);
+	expect_write_waits(a, "P1: after the undo a flush needs both copies again");
+	stage_restart(c, cluster_core_id(1, 1));
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "it ends when the disk is back");
 	stage_end(c);
 }
