@@ -12,13 +12,14 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab.operations.repairs import wait_repaired
 from lab.posix.posix_acls import ACCESS, DEFAULT
 from lab.posix.posix_calls import Opened, expect, read, write
 from lab.released import released_upkeep
 from lab.released.kept import CAPABILITY, PROJECT, PROJECT_SETTINGS, archive, check_variety, kept_cluster, kept_dump, unpack
-from lab.released.released_dump import compare, digest, dump, path_of
+from lab.released.released_dump import compare, digest, dump, extents, path_of
 from lab.released.released_images import TOP, Found, with_holes_of_clones
-from cluster import Failure, main_guard, run
+from cluster import Failure, main_guard, run, wait_for
 
 MORE = b"written after the upgrade"
 
@@ -34,6 +35,23 @@ def check_identities(cluster):
     for server in cluster.servers:
         lines = read(f"{server.directory}/identity").decode().splitlines()
         expect(f"{server}'s identity", [line.split()[0] for line in lines[:2]], [server.kind, "identity"])
+
+
+def serves(core):
+    return "session.up" in core.log_tail(10000).rpartition("core.up:")[2]
+
+
+def seek_again(cluster, found, tree, mount):
+    """In a snapshot or clone, a block that waits for a resync may count as data. `mount` has cached no extents yet."""
+    differing = [key for key in tree.keys() & found.keys()
+                 if ("/.snapshots/" in key or "/clones/" in key) and found[key].get("extents") != tree[key].get("extents")]
+    if differing:
+        wait_repaired(cluster)
+    for key in differing:
+        with Opened(f"{mount}/{key}", os.O_RDONLY) as fd:
+            early, found[key]["extents"] = found[key]["extents"], extents(fd)
+        expect(f"data of {key!a} that was a hole before the resync",
+               [e for e in found[key]["extents"] if not any(start <= e[0] and e[1] <= end for start, end in early)], [])
 
 
 def write_on(tree, a, b):
@@ -99,7 +117,9 @@ def test(cluster):
         server.start()
     cluster.wait_mounted()
     first, second, third = (cluster.mount(site) for site in cluster.sites)
+    wait_for("all core servers to take part in recoveries", lambda: all(map(serves, cluster.of("core"))))
     found = dump(third)
+    seek_again(cluster, found, tree, first)
     upkeep = f"./{released_upkeep.TOP}" in tree and released_upkeep.Continued(cluster)
     compare("after the upgrade", found, tree if upkeep else with_holes_of_clones(tree, found, third))
     check_identities(cluster)

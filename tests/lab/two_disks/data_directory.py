@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.faults.filling import OPTIONS, Writer, said_since_start
 from lab.faults.rescuing import Rescue, make_targets
 from lab.faults.rescuing import refused as rescue_refused
+from lab.operations.repairs import wait_repaired
 from lab.two_disks.places import expect_names, new_disk, refused, wait_problem, with_places
 from cluster import Cluster, Failure, main_guard, run
 
@@ -114,6 +115,7 @@ def test(cluster):
     wrong_disks(cluster, first, second, third)
     first.start()
     cluster.wait_healthy()
+    wait_repaired(cluster)      # the rescue has only this server, which missed writes while it was full
     third.kill()
     file.write(4)
     file.check(cluster.mount(cluster.sites[2]))
