@@ -185,6 +185,9 @@ enum leaseless_bug {
 	VOLUME_BUG_SIZE_PARTIAL,      /* A3: a lost size is found without the blocks that wait */
 	VOLUME_BUG_BUFFER_TRUSTED,    /* A1: a move closes a stale block that has a buffered write */
 	VOLUME_BUG_TARGET_TRUSTED,    /* A8: a move goes on with a target that has been away */
+	VOLUME_BUG_COPIES_TRUSTED,    /* A8: ... or a recovery, after a loss was accepted */
+	VOLUME_BUG_BLANK_UNREAD,      /* A8: such a recovery cannot read a winner on a new disk */
+	VOLUME_BUG_RECOVERY_SPINS,    /* P8: a recovery that blank disks block repeats without a pause */
 	VOLUME_BUG_LOSS_REACCEPTED,   /* P1: a loss stays accepted while a guest holds the file */
 	VOLUME_BUG_NO_STAND_IN,       /* A3: after a partial recovery, a flush cannot use who is back */
 	VOLUME_BUG_BLANKS_AWAITED,    /* A3: ... or waits for new disks, which only the next recovery fills */

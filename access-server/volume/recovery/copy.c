@@ -258,6 +258,13 @@ void copy_install(struct copy *c)
 
 /* --- reading --- */
 
+/* A new disk serves its blocks only to a repair. Once a loss is accepted it may have the winner: from a resync
+ * that did not end, or from an earlier attempt of this recovery. */
+unsigned copy_source_flags(const struct file *f)
+{
+	return f->recovery.run && f->recovery.accept ? READ_REPAIR : 0;
+}
+
 struct msg copy_request(const struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages)
 {
 	struct msg m = {.type = MSG_TYPE_read, .dst = c->server[replica], .priority = c->priority};
@@ -266,7 +273,7 @@ struct msg copy_request(const struct copy *c, unsigned replica, unsigned flags, 
 		flags |= READ_BACKGROUND;
 	m.read.at = c->step;
 	m.read.block = c->no;
-	m.read.flags = (uint8_t)flags;
+	m.read.flags = (uint8_t)(flags | copy_source_flags(c->f));
 	m.read.off = first * PAGE_BYTES;
 	m.read.len = pages * PAGE_BYTES;
 	return m;

@@ -94,6 +94,7 @@ void copy_start(struct copy *c); /* f, no, from, to, done, and others as needed,
 void copy_free(struct copy *c);
 void copy_note_lost(const struct copy *c); /* calls unreadable_add() for pages that were found nowhere */
 uint32_t block_len(const struct file *f, uint64_t no);
+unsigned copy_source_flags(const struct file *f); /* of a read from the replica that has the winner */
 
 /* --- between copy.c and copy_salvage.c --- */
 void copy_end(struct copy *c, enum copy_result result);

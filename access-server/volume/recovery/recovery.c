@@ -31,6 +31,7 @@
 #define PATIENCE (150 * NSEC_MSEC)
 #define PATIENCE_PARTIAL (300 * NSEC_MSEC)
 #define PATIENCE_ACCEPT (3 * NSEC_SEC)
+#define PATIENCE_BLANK (3 * NSEC_SEC)
 #define NO_PROGRESS (3 * NSEC_SEC)
 
 struct rec_server *rec_server(struct recovery *r, server_id_t id)
@@ -170,6 +171,9 @@ void rec_consider(struct recovery *r)
 		return;
 	if (!all && r->f->recovery.accept && !too_large(r, 0)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE_ACCEPT);
+	} else if (all && r->f->recovery.whole && rec_partial(r)) {
+		/* Blank disks will fail this attempt like the last one, and each costs two log entries. */
+		timer_set_sooner(v, &r->patience, v->now + PATIENCE_BLANK);
 	} else if (all) {
 		timer_stop(v, &r->patience);
 		rec_decide(r);
@@ -195,6 +199,7 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	s->rpc = NULL;
 	rpc_cancel(rpc);
 	s->complete = r->complete;
+	s->disconnects = peer_get(f->v, s->id)->disconnects;
 	if (r->complete || f->recovery.accept) {
 		rec_list(s);
 		return true;
@@ -427,6 +432,7 @@ static void attr_ask(struct recovery *r)
 	r->attr_tried |= 1u << i;
 	m.dst = rb->server[i];
 	m.read.block = BLOCK_ATTR;
+	m.read.flags = (uint8_t)copy_source_flags(f);
 	m.read.len = PAGE_BYTES;
 	m.read.min = r->attr_lost ? VERSION_NONE : rb->winner.version;
 	r->attr_rpc = file_rpc(f, &m, on_attr, r, 0);
@@ -556,8 +562,22 @@ static void wait_as_whole(struct recovery *r)
 	recovery_fail(r->f);
 }
 
+/* True if a server that the close would call complete may have got another disk since its seal. A later copy
+ * gives that disk the seal too, but not the earlier copies (trap A8). */
+static bool may_have_lost_copies(struct recovery *r)
+{
+	for (const struct rec_server *s = r->server; s < r->server + r->servers; s++)
+		if (s->state == REC_EMPTY && s->disconnects != peer_get(r->f->v, s->id)->disconnects)
+			return true;
+	return false;
+}
+
 static void rec_close(struct recovery *r)
 {
+	if (may_have_lost_copies(r)) {
+		recovery_fail(r->f);
+		return;
+	}
 	if (r->attr_search && rec_partial(r)) {
 		wait_as_whole(r); /* a block that waits may be the one that tells the size */
 		return;

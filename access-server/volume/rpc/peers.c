@@ -426,5 +426,6 @@ void peer_disconnected(struct volume *v, server_id_t peer)
 
 	p->down = true;
 	p->connected = false;
+	p->disconnects++;
 	space_peer_down(v, peer);
 }

@@ -29,6 +29,7 @@ struct peer {
 	struct volume *v;
 	bool connected;
 	bool down;             /* disconnected, or silent for seconds */
+	uint32_t disconnects;  /* how often its connection has broken */
 	nsec_t refused_at;     /* when it last said that it cannot serve (no session, or its disk failed) */
 	bool reconnected;      /* set while its peer_up is handled: messages on their way were lost */
 	nsec_t heard;          /* the last answer that was not a refusal */

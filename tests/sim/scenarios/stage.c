@@ -703,6 +703,16 @@ void stage_drain(struct cluster *c, server_id_t id)
 	node_after(leader);
 }
 
+void stage_accept_loss(struct cluster *c, uint32_t file)
+{
+	struct node *leader = stage_leader(c);
+	const char *why = leader ? hint_accept_loss(leader->hint, c->hist.file[file].ino) : "no leader";
+
+	stage_expect(c, !why, why ? why : "the loss is accepted");
+	if (leader)
+		node_after(leader);
+}
+
 struct node *stage_access(struct cluster *c, unsigned site)
 {
 	return cluster_find(c, cluster_access_id(site));

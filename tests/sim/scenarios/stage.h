@@ -121,6 +121,7 @@ void stage_replace_disk(struct cluster *c, server_id_t id);       /* a power cut
 void stage_leave_one_disk(struct cluster *c);
 void stage_lose_site(struct cluster *c, unsigned site); /* its access and (first) core server lose power */
 void stage_drain(struct cluster *c, server_id_t id);    /* as the operator orders it */
+void stage_accept_loss(struct cluster *c, uint32_t file);
 
 struct node *stage_access(struct cluster *c, unsigned site);
 struct node *stage_core(struct cluster *c, unsigned site, unsigned i);

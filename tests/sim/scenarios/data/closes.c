@@ -138,6 +138,16 @@ static bool find_apart(struct cluster *c, struct waiting *w)
 }
 
 /* The block is the file's last one, and no replica can read the record with its size. */
+static void lose_size(struct cluster *c, struct client *a, const struct waiting *w, server_id_t passed_by)
+{
+	shots_write(a, FILE, 0, first_page(w->no + 1));
+	stage_wait(c, 35 * NSEC_SEC); /* a checkpoint takes the record to the data files */
+	for (unsigned site = 1; site <= 3; site++)
+		if (stage_replica(c, FILE, BLOCK_ATTR, site) != passed_by)
+			stage_rot_attr(c, stage_replica(c, FILE, BLOCK_ATTR, site));
+	lose_writer_and_two(c, w);
+}
+
 void scenario_a3_sizeless(struct cluster *c)
 {
 	struct client *a, *b;
@@ -146,16 +156,34 @@ void scenario_a3_sizeless(struct cluster *c)
 	stage_begin(c, 1, &a, 2, &b);
 	shots_need(c, find_apart(c, &w), "a block apart from the attribute record");
 	pass_by(c, w.left);
-	shots_write(a, FILE, 0, first_page(w.no + 1));
-	stage_wait(c, 35 * NSEC_SEC); /* a checkpoint takes the record to the data files */
-	for (unsigned site = 1; site <= 3; site++)
-		if (stage_replica(c, FILE, BLOCK_ATTR, site) != w.left)
-			stage_rot_attr(c, stage_replica(c, FILE, BLOCK_ATTR, site));
-	lose_writer_and_two(c, &w);
+	lose_size(c, a, &w, w.left);
 	stage_begin_read(b, FILE, first_page(w.no), 1);
 	(void)stage_finish(b, 8 * NSEC_SEC);
 	bring_back(c, &w);
 	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B reads the block when its servers are back");
+	stage_end(c);
+}
+
+/* The two come back with new disks. So all servers answer, and yet only the operator can end the wait. */
+void scenario_a3_blank(struct cluster *c)
+{
+	struct catalog_inode inode;
+	struct client *a, *b;
+	struct waiting w;
+
+	stage_begin(c, 1, &a, 2, &b);
+	shots_need(c, find_apart(c, &w), "a block apart from the attribute record");
+	lose_size(c, a, &w, 0);
+	node_wipe(cluster_find(c, w.away[0]));
+	node_wipe(cluster_find(c, w.away[1]));
+	bring_back(c, &w);
+	stage_begin_read(b, FILE, first_page(w.no), 1);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == -ETIMEDOUT, "the block waits");
+	stage_expect(c, stage_inode(c, FILE, &inode) && inode.fields.epoch < 20,
+	             "P8: a recovery that cannot succeed pauses between its attempts");
+	for (uint32_t file = 0; file < c->hist.files; file++)
+		stage_accept_loss(c, file);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B reads the block once the loss is accepted");
 	stage_end(c);
 }
 

@@ -361,16 +361,6 @@ void scenario_absent(struct cluster *c)
 	stage_end(c);
 }
 
-static void accept_loss(struct cluster *c, uint32_t file)
-{
-	struct node *leader = stage_leader(c);
-	const char *why = leader ? hint_accept_loss(leader->hint, c->hist.file[file].ino) : "no leader";
-
-	stage_expect(c, !why, why ? why : "the loss is accepted");
-	if (leader)
-		node_after(leader);
-}
-
 /* The writer dies, and with it the disks of sites 1 and 2. Site 3 has everything, which nobody can know: B, who
  * reads there, waits. */
 static void two_disks_lost(struct cluster *c, struct client **b)
@@ -397,7 +387,7 @@ void scenario_a8_accept(struct cluster *c)
 	two_disks_lost(c, &b);
 	d = stage_client(c, 2);
 	for (uint32_t file = 0; file < c->hist.files; file++)
-		accept_loss(c, file);
+		stage_accept_loss(c, file);
 	stage_expect(c, stage_finish(b, 10 * NSEC_SEC) == 0, "B reads everything");
 	stage_wait(c, 10 * NSEC_SEC);
 	stage_crash(c, cluster_core_id(3, 0), true);
@@ -413,11 +403,45 @@ void scenario_a8_accept_late(struct cluster *c)
 
 	two_disks_lost(c, &b);
 	for (uint32_t file = 0; file < c->hist.files; file++)
-		accept_loss(c, file);
+		stage_accept_loss(c, file);
 	stage_crash(c, cluster_core_id(3, 0), true);
 	stage_expect(c, stage_finish(b, 10 * NSEC_SEC) == -ETIMEDOUT, "it waits for site 3");
 	stage_restart(c, cluster_core_id(3, 0));
 	stage_expect(c, stage_finish(b, 10 * NSEC_SEC) == 0, "B reads everything");
+	stage_end(c);
+}
+
+/* As in a large image, more blocks differ than a close can except. A new disk soon has a session. */
+void shape_accept_again(struct shape *s)
+{
+	shape_three_sites(s);
+	s->exceptions_max = 2;
+	s->session_timeout = 2 * s->shared_timeout;
+}
+
+/* One of the new disks is replaced once more, while a copy to it is late. The next recovery finds the highest
+ * ranks on the other new disk. */
+void scenario_a8_accept_again(struct cluster *c)
+{
+	const server_id_t target = cluster_core_id(1, 0);
+	struct stage_rule *first;
+	struct client *b, *d;
+
+	two_disks_lost(c, &b);
+	first = stage_drop(c, MSG_TYPE_install, 0, target);
+	first->times = 1;
+	stage_accept_loss(c, 1);
+	stage_expect(c, stage_await_hit(c, first, 1000, 10 * NSEC_MSEC), "the recovery copies");
+	stage_wait(c, 200 * NSEC_MSEC);
+	stage_replace_disk(c, target);
+	stage_lift(c);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B reads everything");
+	stage_restart(c, cluster_access_id(1));
+	for (uint32_t file = 0; file < c->hist.files; file++)
+		if (file != 1)
+			stage_accept_loss(c, file);
+	d = stage_client(c, 1);
+	stage_expect(c, stage_open(d, 1) == 0 && stage_read(d, 1, 0, 32) == 0, "so does D, beside that disk");
 	stage_end(c);
 }
 
