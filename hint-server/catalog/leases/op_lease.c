@@ -178,6 +178,12 @@ static bool consent_stays(struct catalog *c, const struct inode *i)
 	       accept_asked(c, i->ino);
 }
 
+/* True if a loss was accepted, and no release has ended that consent. */
+static bool consent_is_open(struct catalog *c, const struct inode *i)
+{
+	return catalog_level(c) >= LEVEL_CONSENT_KEPT && accept_asked(c, i->ino);
+}
+
 /* A release that fits its file to a later map has the stale map of the new places (trap F2). */
 static bool stale_is_valid(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
                            const struct stale_map *stale)
@@ -233,6 +239,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		i.flags |= op->to == LEASE_EXCLUSIVE ? 0 : INO_UNCLEAN;
 	} else if (op->clean) {
 		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
+		if (op->to != LEASE_EXCLUSIVE && !moves(op) && consent_is_open(c, &i))
+			quorums_drop_lost_site(c, &i);
 		accept_done(c, &i);
 	}
 	if (op->to != LEASE_EXCLUSIVE)
@@ -301,13 +309,6 @@ static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg
 	       (writer && locks_of_others(c, op));
 }
 
-/* True if a loss was accepted, and no recovery has followed. A holder that went on would leave that consent to
- * a recovery at any later time. */
-static bool awaits_accepting(struct catalog *c, const struct inode *i)
-{
-	return catalog_level(c) >= LEVEL_CONSENT_KEPT && !(i->flags & INO_RECOVER) && accept_asked(c, i->ino);
-}
-
 enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_reclaim *op = &m->op_reclaim;
@@ -336,7 +337,9 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	 * another one. */
 	if (op->epoch != 0 && (i.epoch != op->epoch || (!exclusive && i.holder != op->session)))
 		return STATUS_LOST;
-	if (op->epoch != 0 && exclusive && awaits_accepting(c, &i))
+	/* A holder that went on would leave the consent to a recovery at any later time. INO_RECOVER may be
+	 * older than the consent, since it stays for as long as a replica lags. */
+	if (op->epoch != 0 && exclusive && consent_is_open(c, &i))
 		return STATUS_LOST;
 	if (catalog_turn_in_the_way(c, m))
 		return STATUS_BUSY;

@@ -84,6 +84,8 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 		pins_lose(c, &i);
 		if (i.holder == 0)
 			i.flags |= INO_UNCLEAN;
+		else if (catalog_level(c) >= LEVEL_CONSENT_KEPT)
+			i.flags &= (uint16_t)~INO_UNWRITTEN; /* or the holder's death would leave it clean */
 	}
 	inode_store(c, &i);
 	return STATUS_OK;

@@ -53,6 +53,22 @@ void quorums_released(struct catalog *c, struct inode *i)
 		quorums_store(c, i, 0);
 }
 
+/* A recall can come before the holder has removed these. Without the consent, may_go_alone() would then refuse
+ * every later holder. */
+void quorums_drop_lost_site(struct catalog *c, struct inode *i)
+{
+	const struct map *map = i->flags & INO_QUORUMS ? map_cached(c, i->map) : NULL;
+	const uint16_t *sites = INODE_SLOTS(map, i);
+
+	for (unsigned k = 0; map && k < SLOTS && sites[k]; k++) {
+		const slot_sets_t within = slot_subsets(slots_in_site(sites, sites[k]));
+		const slot_sets_t rest = quorums_load(c, i) & (slot_sets_t)~within;
+
+		if (rest && slot_sets_contain(quorums_in_sync(c, i, map), rest))
+			quorums_store(c, i, rest);
+	}
+}
+
 /* --- the holder's changes --- */
 
 /* The leader has seen that the other slots are away. What may have changed since is checked here. */

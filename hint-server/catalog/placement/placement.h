@@ -53,6 +53,9 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 /* The sets of slots that are up to date in some block, by the stale map. */
 slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const struct map *map);
 void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
+/* At the clean release that ends an accepted loss: removes the quorums within a site, if the replicas in sync
+ * contain another one in every block. */
+void quorums_drop_lost_site(struct catalog *c, struct inode *i);
 int policy_read(struct catalog *c);
 void policy_begin(struct catalog *c);       /* of a new cluster */
 void policy_lift_verdict(struct catalog *c);

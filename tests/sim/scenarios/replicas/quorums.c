@@ -322,6 +322,10 @@ void scenario_rooms_accept_stuck(struct cluster *c)
 	uint64_t epoch;
 
 	begin_without_2(c, &a, &b);
+	if (c->shape.seed % 2) { /* B's lease begins with a recovery */
+		write_alone(a, 0);
+		stage_crash(c, cluster_access_id(1), true);
+	}
 	write_alone(b, 0);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_crash(c, CORE_1, true);
@@ -338,6 +342,27 @@ void scenario_rooms_accept_stuck(struct cluster *c)
 	stage_expect(c, !b->busy, "the guest waits no longer");
 	stage_expect(c, catalog_accepted(stage_catalog(c), c->hist.file[1].ino, &epoch) && epoch != 0,
 	             "P1: a recovery has used the consent up");
+}
+
+/* A reader recovers the file, and has to give it to a guest before it has removed the quorum of room 1. */
+void scenario_rooms_accept_recalled(struct cluster *c)
+{
+	struct client *a, *b, *guest;
+	struct stage_rule *closes;
+
+	begin_without_2(c, &a, &b);
+	guest = stage_client(c, b->n->site == 2 ? 3 : 2);
+	stage_expect(c, stage_open(guest, 1) == 0, "open");
+	write_alone(a, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	burn_room_1(c);
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	closes = stage_delay(c, MSG_TYPE_close, 0, CORE_2, 100 * NSEC_MSEC);
+	stage_accept_loss(c, 1);
+	stage_begin_stat(b, 1);
+	stage_expect(c, stage_await_hit(c, closes, 2000, 10 * NSEC_MSEC), "the recovery is about to end");
+	stage_expect(c, stage_write(guest, 1, 0, 1, true) == 0, "the guest goes on in room 2");
+	stage_expect(c, files_alone(c, 1) == 0, "nothing waits for room 1");
 }
 
 /* The consent arrives while the file is held for that. Its release is clean, and has repaired nothing. */
