@@ -87,7 +87,7 @@
 #define LEVEL_STATFS_TRASH 29   /* r_statfs tells the size of the trash, which fallocate counts as free */
 #define LEVEL_REBUILD_PLANS 29  /* the leader's summary has `rebuilds` */
 #define LEVEL_PASSIVE_STAT 29   /* a stat on a mount ends no session, and recovers no file */
-#define LEVEL_CONSENT_KEPT 29   /* an accepted loss forbids a reclaim, and ends with the lost quorums */
+#define LEVEL_CONSENT_KEPT 29   /* an accepted loss lasts until a recovery has used it: INO_ACCEPTING */
 #define LEVEL_DRAIN_UNDONE 29   /* undoing a drain ends the right to flush without that server */
 
 struct msg;

@@ -85,6 +85,7 @@ enum catalog_bug {
 	CATALOG_BUG_TURN_FENCES,       /* M6: a turn counts as a write lock against absent readers */
 	CATALOG_BUG_FOURTH_FLAG, /* F3: a new disk in the fourth slot sets the next flag of the inode */
 	CATALOG_BUG_CONSENT_RECLAIMED, /* P1: a holder reclaims a file whose loss was accepted */
+	CATALOG_BUG_CONSENT_WASTED,   /* a release ends an accepted loss that no recovery has used */
 	CATALOG_BUG_LOST_SITE_LISTED, /* R6: the quorum of a site that was given up outlasts the consent */
 	CATALOG_BUG_UNDRAINED_ALONE,  /* P1: flushes do without a server whose drain was undone */
 	CATALOG_BUG_NAMELESS_SAFE,    /* P1: a file without a name counts as safe as new files */

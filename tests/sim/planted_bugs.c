@@ -64,6 +64,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_LOSS_REACCEPTED), BY_SCENARIO("rooms-accept-used")},
         {"consent-reclaimed", "P1: or its holder reclaims the file, and no recovery ends the consent",
          BUGS(CATALOG_BUG_CONSENT_RECLAIMED), BY_SCENARIO("rooms-accept-stuck")},
+        {"consent-wasted", "P1: or its holder's release ends the consent, and no recovery follows",
+         BUGS(CATALOG_BUG_CONSENT_WASTED), BY_SCENARIO("rooms-accept-idle")},
         {"lost-site-listed", "R6: the quorum of a site that was given up outlasts the consent",
          BUGS(CATALOG_BUG_LOST_SITE_LISTED), BY_SCENARIO("rooms-accept-recalled")},
         {"undrained-alone", "P1: flushes go on without a server whose drain was undone",

@@ -126,7 +126,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = rpc->ctx;
 	struct rec_log *l = &r->log;
 	const struct msg_read_reply *reply = &m->read_reply;
-	/* A new disk may have got a copy in this recovery, but serves no read before it is closed. */
+	/* A disk may have been replaced since it got its copy. */
 	const bool blank = reply->status == STATUS_UNKNOWN && r->f->recovery.accept;
 	uint8_t *pages;
 
@@ -160,6 +160,7 @@ static void read_more(struct recovery *r)
 	struct msg m = {.type = MSG_TYPE_read, .dst = rb->server[r->log.slot]};
 
 	m.read.block = BLOCK_LOG;
+	m.read.flags = (uint8_t)copy_source_flags(r->f);
 	m.read.off = r->log.at;
 	m.read.len = MIN(intent_log_bytes(r->f->inode.catalog.block_shift), READ_BYTES);
 	m.read.min = rb->winner.version;

@@ -44,6 +44,19 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 	return STATUS_OK;
 }
 
+/* True if a loss was accepted, and no release has ended that consent. */
+static bool consent_is_open(struct catalog *c, const struct inode *i)
+{
+	return catalog_level(c) >= LEVEL_CONSENT_KEPT && accept_asked(c, i->ino);
+}
+
+/* True if no recovery has followed it yet. INO_RECOVER does not tell: it may be older than the consent, since
+ * it stays for as long as a replica lags. */
+static bool consent_is_unused(struct catalog *c, const struct inode *i)
+{
+	return !(i->flags & INO_ACCEPTING) && consent_is_open(c, i);
+}
+
 static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_use use)
 {
 	const bool successor = i->holder && i->flags & INO_UNWRITTEN && above == i->epoch + 1;
@@ -51,7 +64,9 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 
 	CHECK(i->holder == 0 || i->holder == c->session.id);
 	i->epoch = MAX(i->epoch, above) + 1;
-	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_UNWRITTEN);
+	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_ACCEPTING | INO_UNWRITTEN);
+	if (recover && consent_is_open(c, i))
+		i->flags |= INO_ACCEPTING;
 	if (recover)
 		i->flags |= INO_RECOVER;
 	else if (catalog_level(c) >= LEVEL_ONE_COPY && refill_wanted(c, i))
@@ -158,7 +173,7 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
 		i->flags |= INO_UNCLEAN;
 	else
 		log_remove(c, i);
-	i->flags &= (uint16_t)~INO_RECOVER;
+	i->flags &= (uint16_t)~(INO_RECOVER | INO_ACCEPTING);
 	inode_set_holder(c, i, 0);
 	if (reshapes(c, op)) {
 		reshape_released(c, i, op);
@@ -174,14 +189,10 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
  * move these has not brought them back. */
 static bool consent_stays(struct catalog *c, const struct inode *i)
 {
+	if (i->flags & INO_STALE && consent_is_unused(c, i))
+		return true;
 	return catalog_level(c) >= LEVEL_ONE_COPY && (i->flags & (INO_STALE | INO_RECOVER)) == INO_STALE &&
 	       accept_asked(c, i->ino);
-}
-
-/* True if a loss was accepted, and no release has ended that consent. */
-static bool consent_is_open(struct catalog *c, const struct inode *i)
-{
-	return catalog_level(c) >= LEVEL_CONSENT_KEPT && accept_asked(c, i->ino);
 }
 
 /* A release that fits its file to a later map has the stale map of the new places (trap F2). */
@@ -238,7 +249,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	if (op->clean && consent_stays(c, &i)) {
 		i.flags |= op->to == LEASE_EXCLUSIVE ? 0 : INO_UNCLEAN;
 	} else if (op->clean) {
-		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
+		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_ACCEPTING);
 		if (op->to != LEASE_EXCLUSIVE && !moves(op) && consent_is_open(c, &i))
 			quorums_drop_lost_site(c, &i);
 		accept_done(c, &i);
@@ -337,9 +348,8 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	 * another one. */
 	if (op->epoch != 0 && (i.epoch != op->epoch || (!exclusive && i.holder != op->session)))
 		return STATUS_LOST;
-	/* A holder that went on would leave the consent to a recovery at any later time. INO_RECOVER may be
-	 * older than the consent, since it stays for as long as a replica lags. */
-	if (op->epoch != 0 && exclusive && consent_is_open(c, &i))
+	/* A holder that went on would leave the consent to a recovery at any later time. */
+	if (op->epoch != 0 && exclusive && consent_is_unused(c, &i))
 		return STATUS_LOST;
 	if (catalog_turn_in_the_way(c, m))
 		return STATUS_BUSY;

@@ -81,6 +81,7 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 	inode_set_damaged(c, &i, false);
 	if (!(i.sharing & SHARING_SNAPSHOT)) { /* which has nothing to recover */
 		accept_ask(c, i.ino);
+		i.flags &= (uint16_t)~INO_ACCEPTING;
 		pins_lose(c, &i);
 		if (i.holder == 0)
 			i.flags |= INO_UNCLEAN;

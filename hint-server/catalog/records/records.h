@@ -143,6 +143,7 @@ enum inode_flag { /* of struct inode */
 	INO_DAMAGED = 2048,
 	INO_UNWRITTEN = 4096, /* its last holder took it to restore a replica, and announced no write */
 	INO_LOG = 8192,       /* has an intent log */
+	INO_ACCEPTING = 16384, /* with INO_RECOVER: the grant came after the operator had accepted a loss */
 };
 
 enum inode_pinning {

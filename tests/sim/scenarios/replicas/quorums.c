@@ -344,6 +344,22 @@ void scenario_rooms_accept_stuck(struct cluster *c)
 	             "P1: a recovery has used the consent up");
 }
 
+/* B's release is clean, and ends a recovery. But that was before the loss. */
+void scenario_rooms_accept_idle(struct cluster *c)
+{
+	struct client *a, *b;
+
+	begin_without_2(c, &a, &b);
+	write_alone(a, 0);
+	stage_crash(c, cluster_access_id(1), true);
+	write_alone(b, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, CORE_1, true);
+	stage_restart(c, CORE_2);
+	stage_wait(c, 8 * NSEC_SEC);
+	accept_and_see_it_end(c, b);
+}
+
 /* A reader recovers the file, and has to give it to a guest before it has removed the quorum of room 1. */
 void scenario_rooms_accept_recalled(struct cluster *c)
 {
