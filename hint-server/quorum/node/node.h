@@ -168,6 +168,7 @@ struct proposals {
 	struct proposal *queued;        /* for the next Raft step */
 	struct proposal *in_log;        /* by index */
 	unsigned own;                   /* among both: the leader's own */
+	unsigned revoking;              /* ... those that will end rights to flush alone */
 	uint64_t growing_bytes;         /* of those that will make the catalog grow */
 };
 

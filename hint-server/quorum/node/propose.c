@@ -15,7 +15,7 @@ struct proposal {
 	UT_hash_handle hh;              /* once it is in the log, */
 	uint64_t index;                 /* ... at this index */
 	struct span command;            /* the request's body, or `own` */
-	bool grows;
+	bool grows, revokes;
 	struct proposer by;
 	uint8_t own[];
 };
@@ -28,6 +28,9 @@ static void queue(struct hint *h, struct proposal *p, const struct msg *op)
 	p->grows = catalog_grows(op);
 	all->growing_bytes += p->grows ? p->command.len : 0;
 	all->own += !p->by.request;
+	p->revokes = (op->type == MSG_TYPE_op_drain && !op->op_drain.drain) ||
+	             (op->type == MSG_TYPE_op_policy && !op->op_policy.go_on);
+	all->revoking += p->revokes;
 	DL_APPEND(all->queued, p);
 }
 
@@ -38,6 +41,7 @@ static void proposal_free(struct hint *h, struct proposal *p)
 	CHECK(!p->grows || all->growing_bytes >= p->command.len);
 	all->growing_bytes -= p->grows ? p->command.len : 0;
 	all->own -= !p->by.request;
+	all->revoking -= p->revokes;
 	if (p->index)
 		HASH_DEL(all->in_log, p);
 	else

@@ -46,6 +46,9 @@ static bool agrees(struct hint *h, const struct quorum_change *q)
 	if (q->alone > SLOTS_ALL || !catalog_inode(h->catalog, q->ino, &i) ||
 	    !catalog_layout(h->catalog, &i, &file))
 		return false;
+	/* The right would be applied after that order, get the new policy's number, and never be revoked. */
+	if (h->leader->proposals.revoking > 0)
+		return false;
 	by_policy = policy_allows(h, &file, q->alone, file.site[__builtin_ctz(q->alone)]);
 	for (unsigned k = 0; k < SLOTS && file.site[k]; k++) {
 		const unsigned missing = slots_in_site(file.site, file.site[k]) & ~(unsigned)q->alone;

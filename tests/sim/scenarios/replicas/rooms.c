@@ -280,6 +280,27 @@ void scenario_rooms_wait(struct cluster *c)
 	stage_end(c);
 }
 
+/* The holder's request to go on alone reaches the leader while the order to wait is being committed. */
+void scenario_rooms_wait_race(struct cluster *c)
+{
+	struct stage_rule *asks;
+	struct client *a, *b;
+
+	stage_begin(c, 1, &a, 2, &b);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both rooms");
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_wait(c, 3 * NSEC_SEC);
+	asks = stage_delay(c, MSG_TYPE_op_quorums, cluster_access_id(1), 0, 20 * NSEC_MSEC);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_expect(c, stage_await_hit(c, asks, 3000, NSEC_MSEC), "the holder asks to go on alone");
+	stage_delay(c, MSG_TYPE_raft, 0, 0, 50 * NSEC_MSEC);
+	set_policy(c, false);
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, 8 * NSEC_SEC) == -ETIMEDOUT, "P1: the flush needs both rooms");
+	stage_end(c);
+}
+
 /* A write that was confirmed alone still waits for the dead room's replica when the right to go on alone ends:
  * by the policy, or because that room is removed. */
 void scenario_rooms_revoked(struct cluster *c)
