@@ -99,15 +99,8 @@ static bool an_image_is_unusable(const struct restorer *r)
 }
 
 /* Locks may be those of a session that has yet to expire, and the host's own session may be ending. */
-void mixed_qemu_end(struct cluster *c, const struct restorer *r)
+static void start_alone(struct cluster *c, struct mount_qemu *last)
 {
-	struct mount_qemu *last = &race.process[0];
-
-	if (!race.racers)
-		return;
-	exit_all(c);
-	if (an_image_is_unusable(r) || !clients_have_room(c))
-		return;
 	for (unsigned starts = 1;; starts++) {
 		int rc;
 
@@ -123,4 +116,15 @@ void mixed_qemu_end(struct cluster *c, const struct restorer *r)
 		stage_wait(c, 500 * NSEC_MSEC);
 		stage_stop_if_failed(c);
 	}
+}
+
+/* The second host ends a lease that began with a recovery, and so keeps moved blocks from being freed
+ * (collect_moved.c). */
+void mixed_qemu_end(struct cluster *c, const struct restorer *r)
+{
+	if (!race.racers)
+		return;
+	exit_all(c);
+	for (unsigned i = 0; i < 2 && !an_image_is_unusable(r) && clients_have_room(c); i++)
+		start_alone(c, &race.process[i]);
 }
