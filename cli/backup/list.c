@@ -135,7 +135,9 @@ const struct command command_backup_list = {
 	.summary = "the guests and runs in a target",
 	.help = "usage: distcloud backup list DIRECTORY [GUEST]\n\n"
 		"Lists the runs that a target has of each guest, or of one, and what they lack. It needs no\n"
-		"cluster, and reads no data. Exit code 1 if one is seen to be damaged.\n",
+		"cluster, and reads no data. Exit code 1 if one is seen to be damaged.\n\n"
+		"TIME is when the job began. A guest's snapshot is later if other guests came before it;\n"
+		"backup restore names its time in its last lines of text.\n",
 	.arguments_min = 1,
 	.arguments_max = 2,
 	.flags = COMMAND_LOCAL,

@@ -7,6 +7,7 @@
 #include <sys/statvfs.h>
 
 #define STAGE ".restore" PART_ENDING
+#define UNFINISHED (S_ISVTX | 0700) /* the mode of a place that a restore has made, until it has ended */
 
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
 
@@ -21,8 +22,8 @@ struct restore {
 	int chain_locks;
 	bool has_found_damage;
 	struct foreign_file_list foreign;
-	bool is_new; /* the place was made for it */
-	int above; /* the directory that has it then */
+	bool is_new; /* the place was made for it, or for one that was interrupted */
+	int above; /* the directory in which this one has made it */
 	const char *name;
 	bool unowned; /* a file has not got its owner */
 	bool good;
@@ -40,7 +41,7 @@ static int make_place(struct restore *r, const char *given)
 	name = mem_printf("%s", strrchr(parent, '/') + 1);
 	strrchr(parent, '/')[1] = '\0';
 	in = path_open(parent, &real);
-	fd = in < 0 ? in : mkdirat(in, name, 0700) < 0 ? -errno : dir_open(in, name);
+	fd = in < 0 ? in : mkdirat(in, name, UNFINISHED) < 0 ? -errno : dir_open(in, name);
 	r->is_new = fd >= 0;
 	if (fd >= 0 && (rc = dir_sync(in)) < 0) {
 		close(fd);
@@ -53,6 +54,13 @@ static int make_place(struct restore *r, const char *given)
 	return fd;
 }
 
+static bool is_unfinished(int dir)
+{
+	struct stat st;
+
+	return fstat(dir, &st) == 0 && st.st_uid == geteuid() && (st.st_mode & 01777) == UNFINISHED;
+}
+
 /* By the directory alone, since a lookup can fence a guest (trap S12). */
 static bool is_free(struct restore *r)
 {
@@ -63,6 +71,7 @@ static bool is_free(struct restore *r)
 	for (unsigned i = 0; i < names.n; i++)
 		has_stage |= strcmp(names.entry[i]->d_name, STAGE) == 0;
 	r->is_new &= names.n == 0; /* else somebody has put another directory there, which keeps its owner */
+	r->is_new |= rc == 0 && names.n == has_stage && is_unfinished(r->dir);
 	for (unsigned i = 0; is && i < names.n; i++) {
 		const char *name = names.entry[i]->d_name;
 
@@ -340,7 +349,8 @@ static bool report(const struct restore *r)
 	if (r->ctl->json)
 		return PRINT_JSON(restored_guest, &result) == CTL_OK;
 	printf("%s has %zu file%s of %s, as of %s\n", shown(r->path, NULL), m->files.n,
-	       m->files.n == 1 ? "" : "s", shown(r->history->guest, NULL), date_text(DATE_ZONE, m->time_ms));
+	       m->files.n == 1 ? "" : "s", shown(r->history->guest, NULL),
+	       date_text(DATE_ZONE, m->files.at[0]->taken_ms));
 	if (r->config)
 		printf("its configuration of Proxmox VE is in %s\n", shown(r->path, r->config));
 	return true;
@@ -402,7 +412,7 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 		records_note_damage(c, &t);
 		last_backups_withdraw(c, &t, NULL);
 	}
-	if (!r.good && r.is_new) /* the next attempt would keep its owner and mode */
+	if (!r.good && r.is_new && r.above >= 0)
 		(void)discard_at(r.above, r.name, AT_REMOVEDIR);
 	shut(r.above);
 	shut(r.stage);

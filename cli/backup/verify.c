@@ -44,7 +44,7 @@ static uint64_t verify_files(struct verdict *v, const struct history *h, const s
 
 	if (r->m.parent[0] && !r->parent)
 		is_sound(v, run_fault(h, r, NULL, "builds on a run that is missing"));
-	if (r->is_distrusted && !r->parent && !is_sound(v, run_distrust(h, r)))
+	if (r->is_distrusted && (r->parent || !is_sound(v, run_distrust(h, r))))
 		lost = UINT64_MAX;
 	for (unsigned i = 0; i < r->m.files.n; i++) {
 		const struct saved *s = r->m.files.at[i];

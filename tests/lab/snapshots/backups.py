@@ -442,6 +442,15 @@ def kills(cluster):
     expect(f"it was killed often: {count}", count >= 15)
     print(f"killed at {count} steps")
 
+    os.chown(guest, USER, USER)
+    os.chmod(guest, 0o750)
+    backup(cluster, *words)
+    again = ("restore", target, "g", "--to", place := f"{cluster.root}/again")
+    expect("the restore is killed", killed(cluster, "fdatasync", 1, *again))
+    backup(cluster, *again)
+    found = os.stat(place)
+    expect(f"its repetition gives the directory its owner and mode: {found}", (found.st_uid, found.st_mode & 0o7777) == (USER, 0o750))
+
 
 # --- unread ---
 
