@@ -125,12 +125,11 @@ static bool only_misses_writes(const struct cluster_status *status, const struct
 	return true;
 }
 
-/* The problem that says so, while files still have to get their fourth copy; else NULL. */
-static const char *fourth_copies_missing(const struct cluster_status *status)
+/* The problem that says so, while files still have to get the copies that new files have; else NULL. */
+static const char *copies_missing(const struct cluster_status *status)
 {
 	FOR_EACH_IN(p, &status->problems)
-		if (status->copies == SLOTS &&
-		    (p->code == PROBLEM_FILES_GROWING || p->code == PROBLEM_FILES_UNCOUNTED))
+		if (p->code == PROBLEM_FILES_GROWING || p->code == PROBLEM_FILES_UNCOUNTED)
 			return p->text;
 	return NULL;
 }
@@ -149,7 +148,7 @@ bool ctl_both_sites_keep_a_copy(const struct cluster_status *status, const struc
 		if (count(&lost, count(&mapped, BY_MACHINE) > 1 ? BY_MACHINE : BY_DISK) > 1)
 			return false;
 	}
-	return status->copies == SLOTS && !fourth_copies_missing(status);
+	return status->copies == SLOTS && !copies_missing(status);
 }
 
 /* mem_free() it. */
@@ -194,8 +193,9 @@ static char *what_waits(const struct cluster_status *status, const struct server
 
 static bool cores_may_stop(const struct cluster_status *status, const struct server_list *stopped, char **why)
 {
+	const bool all = count(stopped, BY_DISK) == count(&status->servers, BY_DISK);
 	const char *of_data = other_problem(status, ABOUT_DATA, stopped),
-		   *other = of_data ? of_data : fourth_copies_missing(status),
+		   *other = of_data || all ? of_data : copies_missing(status),
 		   *place = several_places(status, stopped);
 	const bool dead = other && only_misses_writes(status, stopped);
 	const char *site = NULL;

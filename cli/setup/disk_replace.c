@@ -432,11 +432,28 @@ static bool start_anew(struct disk_work *w, const struct replacement *r)
 	return disk_format(w, true) && disk_start(w) && (!r->given_up || disk_takes_replicas(w));
 }
 
+/* False if the operator's drain keeps the new disk empty. It may be that of a whole site, so it is not undone. */
+static bool say_replaced(const struct disk_work *w, const struct replacement *r)
+{
+	const struct status_server *entry = disk_entry(w->status, &r->disk);
+	const server_id_t id = r->disk.server.id;
+
+	if (!r->given_up && entry && (entry->state == SERVER_DRAINING || entry->state == SERVER_DRAINED))
+		return fail("the disk of core server %" PRIu32 " is replaced, but it gets no replicas, since it "
+		            "was drained. To use it, run distcloud server undrain %" PRIu32, id, id);
+	setup_say(w->s, "the disk of core server %" PRIu32 " %s, and %s%s", id,
+	          r->earlier ? "was replaced by an earlier run" : "is replaced",
+	          r->given_up ? "gets its share back from the other disks; see distcloud rebalance status"
+	                      : "has its data again",
+	          r->earlier ? ". Nothing was formatted now" : "");
+	return true;
+}
+
 static enum ctl_exit in_place(struct disk_work *w, const struct replacements *all)
 {
 	struct setup *s = w->s;
 	enum ctl_exit code = CTL_FAILED;
-	bool started = true;
+	bool started = true, in_use = true;
 
 	FOR_EACH_REPLACEMENT(r, all) {
 		r->earlier = !changes_place(r) && is_begun(&r->disk);
@@ -459,15 +476,10 @@ static enum ctl_exit in_place(struct disk_work *w, const struct replacements *al
 		return code;
 	}
 	for (const struct replacement *r = all->at; code == CTL_OK && r < all->at + all->n; r++) {
-		setup_say(s, "the disk of core server %" PRIu32 " %s, and %s%s", r->disk.server.id,
-		          r->earlier ? "was replaced by an earlier run" : "is replaced",
-		          r->given_up
-		                  ? "gets its share back from the other disks; see distcloud rebalance status"
-		                  : "has its data again",
-		          r->earlier ? ". Nothing was formatted now" : "");
+		in_use = say_replaced(w, r) && in_use;
 		files_remove(r->disk.server.directory, DISK_REBUILDING);
 	}
-	return setup_end(s, code, true, NULL);
+	return setup_end(s, in_use ? code : CTL_DEGRADED, true, NULL);
 }
 
 /* --- in another place --- */

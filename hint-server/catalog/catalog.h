@@ -186,10 +186,12 @@ struct catalog_move {
 	uint64_t map;
 	bool spread;           /* no server has to be left: it is only to spread the load */
 	bool grows;            /* no server has to be left, but the file becomes safer: that does not wait */
+	bool gains;            /* a server has to be left, and the file becomes safer as well */
 	bool changes_class;    /* its map is from before the end of its project's change of class */
 	bool nameless;         /* it does not move, and needs the server until it is closed or gets a name */
 	bool damaged;          /* `nameless` is set for this instead: a restore found gaps in it */
 	uint64_t pages;        /* of the file */
+	uint64_t placed_by;    /* its present map */
 };
 
 /* True: a replica lies on a core server that left the map, or the newest map has it on others as well;

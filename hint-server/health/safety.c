@@ -77,6 +77,9 @@ char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
 		return mem_printf("core server %u does not answer, so until its files have moved, their "
 		                  "flushes would be confirmed on one %s", server,
 		                  now.sites == 2 ? "site" : "machine");
+	if (one && evidence_silent(h, one, SILENT_AFTER) && moves_may_need(h, server))
+		return mem_printf("core server %u does not answer, so flushes of files that are still gaining "
+		                  "copies might be confirmed on one site or disk", server);
 	return NULL;
 }
 
@@ -179,7 +182,8 @@ static void judge_growth(struct hint *h, struct cluster_status *status)
 	const struct moves *m = &h->leader->jobs.moves;
 	const bool gain_fourth = map_has_four_copies(catalog_map(h->catalog)) && !moves_have_four_copies(h);
 
-	FIELD_SET(status, files_growing, m->left.grow + m->left.ungrown + (gain_fourth ? m->left.files : 0));
+	FIELD_SET(status, files_growing,
+	          m->left.grow + m->left.ungrown + (gain_fourth ? m->left.files : m->left.gaining));
 	if (status->files_growing)
 		PROBLEM_ADD(status, FILES_GROWING, .n = status->files_growing);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&

@@ -105,6 +105,7 @@ enum hint_bug {
 	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
 	HINT_BUG_NO_PAIR_ACROSS, /* F6: the leader refuses one replica in each room */
 	HINT_BUG_ALONE_AFTER_ORDER, /* P1: a right to flush alone follows the order that should end it */
+	HINT_BUG_REBUILD_GROWING, /* B15: a rebuild takes every file to have the newest map's shape */
 	HINT_BUG_ORDER_UNLOGGED, /* U4: an order leaves no line when it is proposed */
 	HINT_BUG_FENCED_DEPOSED, /* H1: "fenced" is answered without a round */
 	HINT_BUG_FENCED_UNHEARD, /* H1: a session that a new leader has not heard counts as lapsed */

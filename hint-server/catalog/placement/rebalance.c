@@ -214,9 +214,11 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 	*out = (struct catalog_move){.ino = ino, .nameless = !inode_in_use(c, i) || i->flags & INO_DAMAGED,
 	                             .damaged = i->flags & INO_DAMAGED && inode_in_use(c, i),
 	                             .changes_class = changes_class(c, by, file_project(ino)),
-	                             .pages = i->pages + i->retained};
-	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1))
+	                             .pages = i->pages + i->retained, .placed_by = i->map};
+	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1)) {
+		out->gains = grows(c, &sites) && !(i->flags & INO_DAMAGED);
 		return true;
+	}
 	out->grows = grows(c, &sites);
 	out->spread = !out->grows;
 	if (out->nameless) /* it does not move, but `status` must not call it as safe as new files */

@@ -146,10 +146,21 @@ static bool stays_safe(struct hint *h, const struct rebuild_plan *p, const struc
 	return now.machines == SITES_WANTED || (now.machines == 1 && dead_with_replicas(h, p) == 1);
 }
 
+/* Files that still have an earlier shape would flush without a dead disk once it is drained. */
+static bool has_growing_files(struct hint *h, const struct rebuild_plan *p)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (rebuild_includes(h, p, s) && moves_may_need(h, s->id))
+			return true;
+	return false;
+}
+
 static bool lowers_safety(struct hint *h, struct rebuild_plan *p, const struct map *then)
 {
 	const struct map *map = catalog_map(h->catalog);
-	bool lowers = !stays_safe(h, p, then, SITES_ALL);
+	bool lowers = !stays_safe(h, p, then, SITES_ALL) || has_growing_files(h, p);
 
 	for (const struct map_rule *r = map->rule; !lowers && r < map->rule + map->rules; r++) {
 		lowers = catalog_project_lives(h->catalog, r->project) && !stays_safe(h, p, then, r->sites);

@@ -45,9 +45,12 @@ struct moves {
 		uint64_t stuck;         /* ... with nowhere to go */
 		uint64_t nameless;      /* ... that do not move, and are waited for */
 		uint64_t damaged;       /* ... that do not move, since a restore found gaps in them */
-		uint64_t grow;          /* that are not as safe as new files yet */
+		uint64_t gaining;       /* ... that are not as safe as new files yet */
+		uint64_t grow;          /* others that are not as safe as new files yet */
 		uint64_t ungrown;       /* the same, but they are deleted and open, so they do not move */
 		uint64_t an_ungrown;    /* one of those */
+		uint64_t latest;        /* the growing or gaining file with the newest map, */
+		uint64_t latest_map;    /* ... which is this; 0: there is none that can move */
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
 		uint64_t first;         /* a file that has to leave or to grow; 0: none */
@@ -206,6 +209,8 @@ nsec_t moves_tick(struct hint *h, nsec_t now);
 void moves_placed(struct hint *h, uint64_t map);             /* a file is placed by this map now */
 bool moves_done(const struct hint *h);                       /* no file has to leave a core server */
 bool moves_have_four_copies(const struct hint *h); /* the map has them, and no file still has to get them */
+/* True if flushes of files that are not yet as safe as new ones may wait for this core server. */
+bool moves_may_need(struct hint *h, server_id_t core);
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_move */
 struct setback moves_obstacle(struct hint *h, uint64_t ino); /* why no access server gets the file */
 

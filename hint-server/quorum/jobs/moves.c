@@ -49,11 +49,28 @@ bool moves_done(const struct hint *h)
 	return h->leader->jobs.moves.map_left == catalog_map(h->catalog)->version;
 }
 
-/* Files that leave a drained server are not counted as growing, though they may gain a copy too. */
+/* Files that leave a drained server are not counted in `grow`, though they may gain a copy too. */
 bool moves_have_four_copies(const struct hint *h)
 {
 	return map_has_four_copies(catalog_map(h->catalog)) && h->leader->jobs.moves.left.grow == 0 &&
 	       (moves_done(h) || !catalog_may_grow(h->catalog));
+}
+
+bool moves_may_need(struct hint *h, server_id_t core)
+{
+	const struct moves *m = &h->leader->jobs.moves;
+	struct catalog_layout file;
+	struct catalog_inode i;
+	uint16_t two[2];
+
+	if (catalog_policy(h->catalog).go_on && catalog_two_sites(h->catalog, two))
+		return false;
+	if (m->counted != catalog_map(h->catalog)->version)
+		return catalog_may_grow(h->catalog);
+	if (!m->left.latest_map)
+		return false;
+	return !catalog_inode(h->catalog, m->left.latest, &i) || !catalog_layout(h->catalog, &i, &file) ||
+	       map_find_server(file.map, core);
 }
 
 /* A move under an older map has ended, or a file that an older map places got its first name. A walk by the
@@ -172,8 +189,13 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 	struct moves_count *c = &h->leader->jobs.moves.found;
 
 	c->files += !move->spread && !move->grows;
+	c->gaining += move->gains;
 	c->grow += move->grows && !move->nameless;
 	c->ungrown += move->grows && move->nameless;
+	if ((move->grows || move->gains) && !move->nameless && move->placed_by > c->latest_map) {
+		c->latest = move->ino;
+		c->latest_map = move->placed_by;
+	}
 	c->spread += move->spread;
 	c->stuck += stuck(h, full, move);
 	c->nameless += move->nameless && !move->damaged;

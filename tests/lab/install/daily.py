@@ -12,7 +12,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
                rebuilt   both commands, after the cluster has rebuilt the dead disks by itself
                hint      the first machine's hint server is formatted again
-               growing   disk replace refuses while files have fewer copies than new ones get
+               growing   disk replace and ok-to-stop refuse while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
                backlog   ... but not because 20,000 files wait for this disk itself
                old       the remedies for a replaced disk that is mounted again, one that hangs, and keys that outlast TLS
@@ -388,15 +388,31 @@ def hint(cities):
 # --- growing ---
 
 def growing(cities):
-    """A second disk has come, and the first one is unmounted before its files have a second copy."""
+    """More disks have come, and the first one is unmounted before its files have a second copy; also while it is drained."""
     host = three(cities)[0]
     host.run("distcloud bootstrap; echo mine | dd of=/datastore/file conv=fsync status=none")
     stop(host, "access")    # nobody copies
     host.run("distcloud disk add --yes /srv/two")
-    stop(host, "core")
-    host.run("mv /srv/distcloud /srv/away; mkdir /srv/distcloud")
+    first_disk_is_needed(host)
+    host.run("distcloud disk add --yes /srv/three; distcloud disk add --yes /srv/four; distcloud server drain 11")
+    wait_for("the files to be counted", lambda: all(p["code"] != "files-uncounted" for p in host.json("status")["problems"]))
+    first_disk_is_needed(host)
+
+    host.run(START.format("access"))
+    wait_for("the end of the drain", lambda: state(host, 11) == "drained")
+    lose_disk(host)
+    host.says("distcloud disk replace --yes core", "gets no replicas", "distcloud server undrain 11", well=NO)
+    host.run("distcloud server undrain 11")
+    expect(state(host, 11) == "up", "the new disk gets no replicas")
+    host.run("grep -q mine /datastore/file")
+
+
+def first_disk_is_needed(host):
+    host.says("distcloud server ok-to-stop 11", "as safe as new files", well=NO)
+    lose_disk(host)
     host.says("distcloud disk replace --yes core", "as safe as new files", "--accept-loss", well=FAILED)
-    host.run("rmdir /srv/distcloud; mv /srv/away /srv/distcloud; distcloud disk add --yes /srv/distcloud")
+    host.run("rmdir /srv/distcloud; mv /srv/away /srv/distcloud; " + START.format("core"))
+    wait_for("its return", lambda: not any(p["server"] == 11 for p in host.json("status")["problems"]))
 
 
 def lose_disk(host):

@@ -210,6 +210,20 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	cr_assert_not(core_may_stop(status, 21), "it only waits for room");
 }
 
+Test(may_stop, not_while_files_still_get_their_copies)
+{
+	static const char *const cores[] = {"11 core a 10.1.0.1:7100 a1", "12 core a 10.1.0.1:7101 a1",
+	                                    "13 core a 10.1.0.1:7102 a1", NULL};
+	struct cluster_status *status = status_of(cores, 1);
+
+	status->copies = 3;
+	cr_assert(may_stop_in(status, 0x01, "two other replicas"));
+	add_problem(status, "files-growing", 0);
+	status->problems.at[0]->about = ABOUT_PLACEMENT;
+	cr_assert_not(may_stop_in(status, 0x01, "files-growing"));
+	cr_assert(may_stop_in(status, 0x07, "it has all copies"));
+}
+
 Test(may_stop, four_copies_spare_one_machine_once_all_files_have_them)
 {
 	static const char *const cores[] = {

@@ -1,6 +1,8 @@
 /* Traps of automatic rebuilds that need an operator, or another cluster than that of year.c. */
+#include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
+#include "hint-server/health/health.h"
 #include "tests/sim/clients/tenants.h"
 #include "tests/sim/operators/restorer.h"
 #include "tests/sim/operators/upgrader.h"
@@ -266,6 +268,48 @@ void scenario_rebuild_rooms(struct cluster *c)
 	must(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, 1) == 0, "the write is there");
 	unattended_pass(&u, AFTER);
 
+	stage_crash(c, id, true);
+	unattended_rebuilds(&u, id);
+	stage_end(c);
+}
+
+void shape_rebuild_growing(struct shape *s)
+{
+	shape_local(s);
+	s->cores_per_site = 3;
+}
+
+/* Files from before the third site still have two. A drain would let one of these confirm their flushes. */
+void scenario_rebuild_growing(struct cluster *c)
+{
+	struct unattended u;
+	server_id_t id;
+	char *cost;
+	bool asks;
+
+	for (struct node *n = c->node; n < c->node + c->nodes; n++)
+		n->later = n->kind == SERVER_CORE && n->site == 3;
+	(void)stage_start_written(c, 1);
+	id = stage_replica(c, 1, 0, 2);
+	unattended_begin(&u, c);
+	ordered(&u, hint_set_policy(unattended_leader(&u)->hint, false, 0), "the policy is to wait");
+	for (unsigned i = 0; i < 3; i++) {
+		stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(3, i)); /* or the files would grow at once */
+		stage_core(c, 3, i)->later = false;
+		stage_restart(c, cluster_core_id(3, i));
+	}
+	unattended_pass(&u, 5 * NSEC_SEC);
+	stage_crash(c, id, true);
+	unattended_refuses(&u, PROBLEM_REBUILD_BLOCKED, "files would become less safe");
+	cost = safety_drain_costs(unattended_leader(&u)->hint, id, 0);
+	asks = cost && strstr(cost, "still gaining copies");
+	mem_free(cost);
+	must(c, asks, "a drain by the operator needs consent");
+	unattended_takes_back(&u, id);
+	stage_crash(c, cluster_core_id(3, 0), true); /* no file has it yet */
+	unattended_rebuilds(&u, cluster_core_id(3, 0));
+	stage_lift(c);
+	unattended_pass(&u, 20 * NSEC_SEC);
 	stage_crash(c, id, true);
 	unattended_rebuilds(&u, id);
 	stage_end(c);
