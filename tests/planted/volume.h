@@ -53,6 +53,7 @@ enum volume_bug {
 	VOLUME_BUG_REPAIRS_ONE,      /* background repair never gives up on a file */
 	VOLUME_BUG_EQUAL_AHEAD,      /* a replica with the same version is ahead, if closed later */
 	VOLUME_BUG_RECALL_KEPT,      /* P6: a recall goes on although its lease has expired */
+	VOLUME_BUG_LOG_READ_LARGE,   /* P14: every recovery asks for more of a log than a slow link brings */
 	VOLUME_BUG_FILLS_BLANK,      /* P1: a new disk counts for the whole file after a few blocks */
 	VOLUME_BUG_JOINS_UNMOVED,    /* A4: a server that joins a site forgets what it was given */
 	VOLUME_BUG_ONE_MISSING,      /* P1: if only one server is missing, every block counts as known */

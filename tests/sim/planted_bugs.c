@@ -74,6 +74,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_ALONE_AFTER_ORDER), BY_SCENARIO("rooms-wait-race")},
         {"rebuild-growing", "B15: a rebuild takes every file to have the newest map's shape",
          BUGS(HINT_BUG_REBUILD_GROWING), BY_SCENARIO("rebuild-growing")},
+        {"log-read-large", "P14: every recovery asks for more of a log than a slow link brings",
+         BUGS(VOLUME_BUG_LOG_READ_LARGE), BY_SCENARIO("local-slow-start")},
         {"no-stand-in", "A3: a flush waits for the next recovery, and that for the flush",
          BUGS(VOLUME_BUG_NO_STAND_IN), BY_SCENARIO("a3-flush")},
         {"blanks-awaited", "A3: or for two new disks",

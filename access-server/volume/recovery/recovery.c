@@ -633,10 +633,12 @@ static void on_deadline(struct volume *v UNUSED, struct vol_timer *t)
 
 	/* Sealing may take any time, since nothing is decided yet. On a slow link one block takes longer than
 	 * this in every epoch, so a copy gets as long as its own timer allows. */
-	if (r->phase == REC_GATHER || rec_copies_travel(r))
+	if (r->phase == REC_GATHER || rec_copies_travel(r)) {
 		rec_progress(r);
-	else
-		recovery_fail(r->f);
+		return;
+	}
+	rec_log_timed_out(r);
+	recovery_fail(r->f);
 }
 
 void recovery_start(struct file *f)

@@ -22,6 +22,7 @@ struct file_recovery {
 	bool log;             /* the grant says that it has an intent log, */
 	uint8_t log_home;     /* ... and one of these slots has to tell of it */
 	uint8_t log_waits;    /* enum log_wait: none did, so all data waits */
+	uint8_t log_late;     /* how many recoveries in a row have timed out while they read it */
 };
 
 struct vol_recovery {

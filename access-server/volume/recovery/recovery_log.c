@@ -10,6 +10,7 @@
 #include "access-server/volume/recovery/recovery_run.h"
 
 #define READ_BYTES (1u << 20)
+#define LATE_MAX 3 /* each timeout divides that by four, since a slow link may never bring it in time */
 
 static unsigned home(const struct recovery *r)
 {
@@ -87,6 +88,7 @@ static void read_all(struct recovery *r)
 	intents_read(&l->intents, l->pages, r->f->inode.catalog.block_shift);
 	drop_pages(l);
 	l->read = true;
+	r->f->recovery.log_late = 0;
 	for (size_t k = 0; k < l->intents.n; k++)
 		(void)block_of(r, l->intents.all[k].block);
 	rec_decide_more(r);
@@ -162,7 +164,8 @@ static void read_more(struct recovery *r)
 	m.read.block = BLOCK_LOG;
 	m.read.flags = (uint8_t)copy_source_flags(r->f);
 	m.read.off = r->log.at;
-	m.read.len = MIN(intent_log_bytes(r->f->inode.catalog.block_shift), READ_BYTES);
+	m.read.len = MIN(intent_log_bytes(r->f->inode.catalog.block_shift),
+	                 READ_BYTES >> 2 * r->f->recovery.log_late);
 	m.read.min = rb->winner.version;
 	r->log.rpc = file_rpc(r->f, &m, on_read, r, 0);
 }
@@ -174,6 +177,12 @@ bool rec_log_reads(struct recovery *r)
 		return false;
 	read_nearest(r);
 	return true;
+}
+
+void rec_log_timed_out(struct recovery *r)
+{
+	if (r->log.rpc && r->f->recovery.log_late < LATE_MAX)
+		r->f->recovery.log_late++;
 }
 
 /* --- writing it again --- */

@@ -128,6 +128,7 @@ bool rec_log_confirmed(const struct recovery *r, unsigned slots); /* what only t
 bool rec_log_expects_home(struct recovery *r); /* before the decision: it has not answered, but still may */
 /* After the copies. True: the log is being read, and rec_copied() is called again. */
 bool rec_log_reads(struct recovery *r);
+void rec_log_timed_out(struct recovery *r); /* if it was being read, the next recovery asks for smaller parts */
 enum log_wait rec_log_waits(struct recovery *r);
 void rec_log_replay(struct recovery *r); /* the versions of the blocks are known, and nothing else is written */
 void rec_log_free(struct recovery *r);

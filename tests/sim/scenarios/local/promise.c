@@ -84,6 +84,21 @@ void scenario_local_slow(struct cluster *c)
 
 /* --- without a takeover --- */
 
+/* Site 3 lacks the log, and reads it over a link that needs over 4 s for a MiB. */
+void scenario_local_slow_start(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	withhold((struct withheld){.file = 0, .parts = LOG, .sites = 1 << 3});
+	for (unsigned n = 0; n < 200; n++)
+		must(c, stage_finish(vm_begin((struct vm_op){VM_COMMIT, 0, n % 16 * 4, 4}), STAGE_OP_MAX) == 0,
+		     "a commit");
+	stage_wait(c, A_WHILE);
+	stage_crash(c, cluster_access_id(1), true);
+	simlink_start(c, 250000);
+	vm_boot(3);
+	must(c, vm_await(3 * STAGE_OP_MAX), "P14: the guest starts behind a slow link");
+}
+
 void scenario_local_migration(struct cluster *c)
 {
 	home_start(c, LAG, 0);
