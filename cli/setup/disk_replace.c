@@ -432,15 +432,15 @@ static bool start_anew(struct disk_work *w, const struct replacement *r)
 	return disk_format(w, true) && disk_start(w) && (!r->given_up || disk_takes_replicas(w));
 }
 
-/* False if the operator's drain keeps the new disk empty. It may be that of a whole site, so it is not undone. */
+/* False if the operator's drain keeps the new disk empty. That may be a whole site's, so it is not undone. */
 static bool say_replaced(const struct disk_work *w, const struct replacement *r)
 {
 	const struct status_server *entry = disk_entry(w->status, &r->disk);
 	const server_id_t id = r->disk.server.id;
 
 	if (!r->given_up && entry && (entry->state == SERVER_DRAINING || entry->state == SERVER_DRAINED))
-		return fail("the disk of core server %" PRIu32 " is replaced, but it gets no replicas, since it "
-		            "was drained. To use it, run distcloud server undrain %" PRIu32, id, id);
+		return fail("the disk of core server %" PRIu32 " is replaced, but it gets no replicas, since "
+		            "it was drained. To use it, run distcloud server undrain %" PRIu32, id, id);
 	setup_say(w->s, "the disk of core server %" PRIu32 " %s, and %s%s", id,
 	          r->earlier ? "was replaced by an earlier run" : "is replaced",
 	          r->given_up ? "gets its share back from the other disks; see distcloud rebalance status"
