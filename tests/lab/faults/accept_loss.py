@@ -99,9 +99,11 @@ def test(cluster):
     log = cluster.of("access", cluster.sites[2])[0].log_tail(400) + cluster.of("access", cluster.sites[1])[0].log_tail(400)
     expect("the log says so", "volume.loss_accepted" in log, log)
     cluster.of("access", cluster.sites[0])[0].start()
+    # The holder ends the consent a second or more after its recovery.
+    for name in "kept", "older":
+        wait_for(f"file show to say so of {name}", lambda name=name: json.loads(
+            cluster.distcloud("--json", "file", "show", f"/{name}")).get("loss_accepted_in_epoch", 0) > 0, 60)
     cluster.wait_healthy()
-    shown = json.loads(cluster.distcloud("--json", "file", "show", "/kept"))
-    expect("and file show", shown.get("loss_accepted_in_epoch", 0) > 0, shown)
     put(f"{mount}/kept", b"x" * PAGE)
     third.kill()
     for name in data:
