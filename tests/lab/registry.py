@@ -26,6 +26,8 @@ TESTS = [
     soak_program("sim-snapshots", "... with snapshots and clones", "{bin}/sim --soak {seconds} --snapshots"),
     soak_program("sim-snapshots-local", "... and with takeovers",
                  "{bin}/sim --soak {seconds} --snapshots --scenario local"),
+    soak_program("sim-more", "the seeds that follow those of make test, in each kind of run",
+                 "ctest --test-dir {bin}/.. -R ^sim_.*_more$ --no-tests=error --output-on-failure"),
     soak_program("scenarios", "each scenario of the simulator with 20 new seeds",
                  "{bin}/sim --scenarios --seeds {seed}-{seed20}"),
     soak_program("scenarios-address", "... and with one, under the address sanitizer",

@@ -90,26 +90,28 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		dc_ctl dc_plant dc_base PkgConfig::XXHASH)
 
 	# sim_test(name [QUICK] SECONDS n words...): the simulator with these words. Each run is a process of its own: with
-	# large pages it spends a third of the time. QUICK: it is a part of `make test`.
+	# large pages it spends a third of the time. QUICK: it is a part of `make test`. SOAK: only of the soak.
 	function(sim_test name)
-		cmake_parse_arguments(ARG "QUICK" "SECONDS;CHECKS" "" ${ARGN})
+		cmake_parse_arguments(ARG "QUICK;SOAK" "SECONDS;CHECKS" "" ${ARGN})
 		if(ARG_QUICK)
 			string(REPLACE "," ";" labels "quick,${ARG_CHECKS}")
 			list(REMOVE_ITEM labels "")
+		elseif(ARG_SOAK)
+			set(labels spare)
 		endif()
 		dc_test(sim_${name} COMMAND $<TARGET_FILE:sim> ${ARG_UNPARSED_ARGUMENTS} LABELS sim ${labels} COMPUTES
 			SECONDS ${ARG_SECONDS} ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 	endfunction()
 
 	# sim_seeds(name count SECONDS n [CHECKS P1,P2] words...): seeds 1 to `count`, of which `make test` has the first eighth.
-	# CHECKS: the promises for which it stands there (tests/tidy/quick.py).
+	# The soak's part `sim-more` has the others. CHECKS: the promises for which it stands there (tests/tidy/quick.py).
 	function(sim_seeds name count)
 		cmake_parse_arguments(ARG "" "SECONDS" "" ${ARGN})
 		math(EXPR eighth "(${count} + 7) / 8")
 		math(EXPR next "${eighth} + 1")
 		math(EXPR seconds "(${ARG_SECONDS} + 7) / 8")
 		sim_test(${name} QUICK SECONDS ${seconds} ${ARG_UNPARSED_ARGUMENTS} --seeds 1-${eighth} --jobs 1)
-		sim_test(${name}_more SECONDS ${ARG_SECONDS} ${ARG_UNPARSED_ARGUMENTS} --seeds ${next}-${count} --jobs 1)
+		sim_test(${name}_more SOAK SECONDS ${ARG_SECONDS} ${ARG_UNPARSED_ARGUMENTS} --seeds ${next}-${count} --jobs 1)
 	endfunction()
 
 	# sim_scenarios(words...): every scenario, in eight tests, so that no core waits for one long test at the end.
