@@ -67,6 +67,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/data/recovery.c scenarios/data/restart.c
 		scenarios/data/passive_stat.c
 		scenarios/data/returns.c scenarios/data/space.c scenarios/data/stand_in.c scenarios/data/told.c scenarios/data/waiting.c
+		scenarios/local/lost_page.c
 		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/migration/pause.c scenarios/migration/random.c scenarios/migration/steps.c scenarios/migration/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c

@@ -69,6 +69,12 @@ struct file_blocks {
 		uint32_t page;
 	} *unreadable;
 	unsigned unreadable_n;
+	struct refused_intent { /* a logged record that writes a part of such a page; this outlasts the lease */
+		struct version version;
+		uint64_t epoch; /* of the last lease that it has ended */
+		uint8_t leases; /* how many it has ended, */
+		uint8_t tried;  /* ... with these slots and TRIED_ACCEPTING */
+	} refused;
 };
 
 /* How often written data has changed in memory, and the last time. */
@@ -352,6 +358,10 @@ bool unreadable_has(const struct file *f, uint64_t no, uint32_t page);
 bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end);
 void unreadable_written(struct file *f, uint64_t no, uint32_t off, uint32_t len);
 void unreadable_forget(struct file *f);
+void unreadable_refuses(struct file *f, struct version intent); /* a logged record, which ends this lease */
+/* True if a recovery should not replay it once more. It is tried anew when a replica is back, and before an
+ * accepted loss discards it, since the page may be readable by then. */
+bool unreadable_stops_replay(struct file *f, struct version intent, unsigned slots, bool accepting);
 
 /* --- read_reply.c --- */
 

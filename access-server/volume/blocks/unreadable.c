@@ -7,6 +7,9 @@
  * keeps it until it is cut or grows. */
 #include "access-server/volume/blocks/writer.h"
 
+#define TRIED_ACCEPTING (1u << SLOTS)
+#define REFUSALS_MAX 2 /* a lease can end before repair has found the page on a stale replica */
+
 static struct unreadable_page *find(const struct file *f, uint64_t no, uint32_t page)
 {
 	for (unsigned i = 0; i < f->blocks.unreadable_n; i++)
@@ -64,6 +67,31 @@ bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end)
 			return true;
 	}
 	return false;
+}
+
+void unreadable_refuses(struct file *f, struct version intent)
+{
+	struct refused_intent *r = &f->blocks.refused;
+
+	if (r->epoch == f->lease.epoch)
+		return;
+	if (!version_eq(r->version, intent))
+		*r = (struct refused_intent){.version = intent};
+	r->epoch = f->lease.epoch;
+	r->leases++;
+}
+
+bool unreadable_stops_replay(struct file *f, struct version intent, unsigned slots, bool accepting)
+{
+	struct refused_intent *r = &f->blocks.refused;
+	const unsigned with = slots | (accepting ? TRIED_ACCEPTING : 0);
+
+	if (!version_eq(r->version, intent))
+		return false;
+	if (with & ~(unsigned)r->tried)
+		r->leases = 0;
+	r->tried |= (uint8_t)with;
+	return r->leases >= REFUSALS_MAX;
 }
 
 /* Others may write these pages, or replicas that have them may come back. */

@@ -105,8 +105,12 @@ static bool on_lost_page(const struct block *b, struct version asked)
 
 	DL_FOREACH(b->records, r)
 		if (version_eq(r->version, asked))
-			return unreadable_in_part(b->f, start + r->off, start + r->off + r->len);
-	return false;
+			break;
+	if (!r || !unreadable_in_part(b->f, start + r->off, start + r->off + r->len))
+		return false;
+	if (r->logged)
+		unreadable_refuses(b->f, asked);
+	return true;
 }
 
 /* False: the lease was lost, and the block freed. */

@@ -94,11 +94,12 @@ static void read_all(struct recovery *r)
 	rec_decide_more(r);
 }
 
-static void unreadable(struct recovery *r)
+static void unusable(struct recovery *r, const char *why)
 {
 	struct file *f = r->f;
 
-	vol_log(f->v, "volume.intent_log", "file=%" PRIu64 ": no replica can read its intent log; %s", f->ino,
+	intents_free(&r->log.intents);
+	vol_log(f->v, "volume.intent_log", "file=%" PRIu64 ": %s; %s", f->ino, why,
 	        f->recovery.accept ? "its last commits are lost" : "the file waits");
 	r->log.read = r->log.bad = true;
 	block_of(r, BLOCK_LOG)->waits = !f->recovery.accept;
@@ -118,7 +119,7 @@ static void read_nearest(struct recovery *r)
 		    (l->slot == SLOTS || peer_rtt(v, rb->server[i]) < peer_rtt(v, rb->server[l->slot])))
 			l->slot = i;
 	if (l->slot == SLOTS)
-		unreadable(r);
+		unusable(r, "no replica can read its intent log");
 	else
 		read_more(r);
 }
@@ -170,8 +171,28 @@ static void read_more(struct recovery *r)
 	r->log.rpc = file_rpc(r->f, &m, on_read, r, 0);
 }
 
+/* True if the last replays have all ended at a lost page (trap L7). Below that level the operator could not
+ * end the wait. */
+static bool replay_is_refused(struct recovery *r)
+{
+	if (r->f->v->env->levels.cluster < LEVEL_LOG_UNREADABLE)
+		return false;
+	for (const struct intent *i = r->log.intents.all; i < r->log.intents.all + r->log.intents.n; i++) {
+		const struct rec_block *rb = block_of(r, i->block);
+
+		if (!rb->waits && version_cmp(rb->winner.version, i->version) < 0 &&
+		    unreadable_stops_replay(r->f, i->version, rb->known, r->f->recovery.accept))
+			return true;
+	}
+	return false;
+}
+
 bool rec_log_reads(struct recovery *r)
 {
+	if (replay_is_refused(r)) {
+		unusable(r, "its intent log writes a part of a page that no replica can read");
+		return true;
+	}
 	if (!r->f->recovery.log || r->log.read || block_of(r, BLOCK_LOG)->waits ||
 	    block_of(r, BLOCK_LOG)->pages == 0)
 		return false;
