@@ -628,6 +628,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_ONE_HANDLE_TOLD), BY_SCENARIO("p1-lost-for-all")},
         {"again-releases", "A17: a second call for a new recovery begins a release",
          BUGS(VOLUME_BUG_AGAIN_RELEASES), BY_SCENARIO("a17-again")},
+        {"scan-asks-once", "P6: a scan waits for other servers, although one that has answered is repaired",
+         BUGS(VOLUME_BUG_SCAN_ASKS_ONCE), BY_SCENARIO("scan-repaired")},
         {"replays-in-vain", "L7: every recovery replays a write to a part of a lost page",
          BUGS(VOLUME_BUG_REPLAYS_IN_VAIN), BY_SCENARIO("l7-lost-page")},
         {"bad-log-untold", "L7: no command gives up a bad log after a takeover",

@@ -3,12 +3,16 @@
  * without a stale bit there, all of whose servers answered, or so many servers that no block is stale on all
  * of them. Nothing is inferred from a server that did not answer. A block that becomes stale meanwhile may
  * be in no answer that counts. So its version is known here by then, or the replica has only a bad page and
- * still counts. No block is evicted during a scan. */
+ * still counts. No block is evicted during a scan.
+ *
+ * An answer is judged by the replicas that were stale then, and the other servers may never answer. So the scan
+ * begins again when a repair has made those that have answered enough. */
 #include <stdlib.h>
 
 #include "access-server/volume/blocks/writer.h"
 
 #define LIST_MAX 4096
+#define LOOK_EVERY (500 * NSEC_MSEC)
 
 struct scan_server {
 	struct scan *s;
@@ -18,7 +22,6 @@ struct scan_server {
 	bool answered;
 	unsigned lagged; /* bits: those in `sites` that had a stale bit in the range when it answered */
 	struct rpc *rpc;
-	struct vol_timer timer;
 };
 
 unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_index)
@@ -122,8 +125,11 @@ static bool is_missing(const void *scan, server_id_t id)
 	return true;
 }
 
-static bool enough(struct scan *s)
+/* `anew`: if the same servers answered now. */
+static bool enough(struct scan *s, bool anew)
 {
+	const slot_sets_t masks = anew ? lag_masks(s->f, s->first, s->last) : s->masks;
+
 	for (unsigned i = 0; i < SLOTS; i++) {
 		bool all = true, any = false, lagged = false;
 
@@ -135,16 +141,16 @@ static bool enough(struct scan *s)
 			}
 		/* If the site had a stale bit when it answered, the answer is incomplete, even if the bit was
 		 * cleared since. */
-		if (any && all && !lagged && site_clean(s, i))
+		if (any && all && (anew || !lagged) && site_clean(s, i))
 			return true;
 	}
-	return !(slot_sets_without(slots_left(file_layout(s->f), is_missing, s), s->masks) & slot_set(0));
+	return !(slot_sets_without(slots_left(file_layout(s->f), is_missing, s), masks) & slot_set(0));
 }
 
 static void quiet(struct scan *s)
 {
+	timer_stop(s->f->v, &s->timer);
 	for (unsigned k = 0; k < s->servers; k++) {
-		timer_stop(s->f->v, &s->server[k].timer);
 		rpc_cancel(s->server[k].rpc);
 		s->server[k].rpc = NULL;
 	}
@@ -215,8 +221,10 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	ss->answered = true;
-	if (!enough(s))
+	if (!enough(s, false)) {
+		timer_set_sooner(f->v, &s->timer, f->v->now + LOOK_EVERY);
 		return true;
+	}
 	quiet(s);
 	merge_entries(s);
 	s->finished = true;
@@ -234,6 +242,23 @@ static void server_ask(struct scan_server *ss)
 	m.list.last = ss->s->last;
 	m.list.max = LIST_MAX;
 	ss->rpc = file_rpc(f, &m, on_list, ss, 0);
+}
+
+static void on_timer(struct volume *v, struct vol_timer *t)
+{
+	struct scan *s = container_of(t, struct scan, timer);
+
+	if (!enough(s, true)) {
+		timer_set(v, t, v->now + LOOK_EVERY);
+		return;
+	}
+	quiet(s);
+	s->n = 0;
+	s->masks = 0;
+	for (struct scan_server *ss = s->server; ss < s->server + s->servers; ss++) {
+		*ss = (struct scan_server){.s = s, .id = ss->id, .sites = ss->sites, .from = s->first};
+		server_ask(ss);
+	}
 }
 
 /* True if no server has to be asked. */
@@ -263,6 +288,7 @@ static struct scan *start(struct file *f, uint64_t first, uint64_t last, bool as
 	s->last = last;
 	s->done = done;
 	s->ctx = ctx;
+	s->timer.fire = on_timer;
 	DL_APPEND(f->blocks.scans, s);
 	if (!asks) {
 		merge_entries(s);

@@ -276,3 +276,24 @@ void scenario_scan_rots(struct cluster *c)
 	stage_expect(c, stage_finish(d, STAGE_OP_MAX) == 0, "site 2 gives that list");
 	stage_end(c);
 }
+
+/* Only site 1 answers a scan, while it is stale. Its repair must let the scan end. */
+void scenario_scan_repaired(struct cluster *c)
+{
+	const server_id_t host = cluster_access_id(1);
+	struct client *a, *b;
+
+	stage_begin(c, 2, &a, 1, &b);
+	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "the first write");
+	stage_pass_by(c, 1, 1);
+	stage_expect(c, stage_write(b, 1, 0, 1, true) == 0, "a write that site 1 misses");
+	stage_wait(c, 5 * NSEC_SEC);
+	for (unsigned site = 2; site <= 3; site++)
+		stage_drop(c, MSG_TYPE_list, host, cluster_core_id(site, 0));
+	stage_expect(c, stage_truncate(b, 1, 2) == -ETIMEDOUT, "a stale replica does not end a scan");
+	stage_lift(c);
+	for (unsigned site = 2; site <= 3; site++)
+		stage_drop(c, MSG_TYPE_list, host, cluster_core_id(site, 0));
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "P6: the scan ends after the repair");
+	stage_end(c);
+}
