@@ -123,7 +123,7 @@ def test(cluster):
         guest.send(shlex.join([program, "--seed", SEED, "--seconds", str(SECONDS), "--round-ms", str(ROUND_MS), *OPTIONS,
                                *map(cluster.mount, cluster.sites)]))
         if guest.expect("done ", SECONDS + SLOW_SECONDS) != "done 0":
-            guest.command("tail -n 20 /tmp/log")
+            guest.command("grep -E ' (keeper|session|volume)[.]' /tmp/log | tail -n 60")
             raise Failure("programs saw what cannot be: see above")
         guest.command("echo restarts: $(grep -c keeper.crash /tmp/log); ! grep -E 'CHECK|signal 11' /tmp/log")
     finally:
