@@ -223,6 +223,7 @@ enum leaseless_bug {
 	VOLUME_BUG_ONE_HANDLE_TOLD,   /* P1: only one handle reports a lost change of a name */
 	VOLUME_BUG_AGAIN_RELEASES,    /* A17: a second call for a new recovery begins a release */
 	VOLUME_BUG_SCAN_ASKS_ONCE,    /* P6: a scan never asks a repaired replica again */
+	VOLUME_BUG_KEEPS_BAD_PAGE,    /* P7: a repair that leaves the bad page in place counts as done */
 	VOLUME_BUG_REPLAYS_IN_VAIN,   /* L7: every recovery replays a write to a part of a lost page */
 	VOLUME_BUG_BAD_LOG_UNTOLD,    /* L7: no command gives up a bad log after a takeover */
 	VOLUME_BUG_TOLD_ONE,          /* P1: of the fsyncs that wait, only one reports a loss */

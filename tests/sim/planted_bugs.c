@@ -630,6 +630,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_AGAIN_RELEASES), BY_SCENARIO("a17-again")},
         {"scan-asks-once", "P6: a scan waits for other servers, although one that has answered is repaired",
          BUGS(VOLUME_BUG_SCAN_ASKS_ONCE), BY_SCENARIO("scan-repaired")},
+        {"keeps-bad-page", "P7: a repair that leaves the bad page in place counts as done",
+         BUGS(VOLUME_BUG_KEEPS_BAD_PAGE), BY_SCENARIO("p7-merge-one")},
         {"replays-in-vain", "L7: every recovery replays a write to a part of a lost page",
          BUGS(VOLUME_BUG_REPLAYS_IN_VAIN), BY_SCENARIO("l7-lost-page")},
         {"bad-log-untold", "L7: no command gives up a bad log after a takeover",

@@ -27,8 +27,11 @@ void copy_note_lost(const struct copy *c)
 /* All spare replicas were asked. */
 static void bad_pages_end(struct copy *c)
 {
+	/* The target may have refused a write for this very page. The newer replica is then the source to take. */
+	const bool may_keep = c->comparable && !(c->whole && c->newer);
+
 	for (uint32_t p = c->first; p < c->first + c->pages; p++)
-		if (c->page[p] == PAGE_BAD && c->comparable && copy_same_sum(c, p))
+		if (c->page[p] == PAGE_BAD && may_keep && copy_same_sum(c, p))
 			c->page[p] = PAGE_KEPT;
 	c->bad = !c->newer && (any(c, PAGE_BAD) || any(c, PAGE_KEPT));
 	if (any(c, PAGE_BAD) && (!c->may_lose || c->unasked || c->newer))

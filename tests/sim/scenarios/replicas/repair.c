@@ -91,6 +91,23 @@ void scenario_p7_pages(struct cluster *c)
 	stage_end(c);
 }
 
+/* The seed says which replica alone has a good page, and where a part of that page is written. That replica takes
+ * the write, so the others can no longer get the page in their own version of the block. */
+void scenario_p7_merge_one(struct cluster *c)
+{
+	const unsigned good = 1 + (unsigned)(c->shape.seed % 3), page = 3, page_units = 8;
+	struct client *a = stage_start_at(c, 1 + (unsigned)(c->shape.seed / 3 % 3));
+
+	stage_expect(c, stage_open(a, 0) == 0 && stage_write(a, 0, 0, 128, true) == 0, "first write");
+	stage_wait(c, NSEC_SEC);
+	for (unsigned s = 1; s <= 3; s++)
+		if (s != good)
+			stage_rot(c, cluster_core_id(s, 0), 0, page);
+	stage_expect(c, stage_write(a, 0, page * page_units + 1, 1, true) == 0, "P7: the write is flushed");
+	stage_expect(c, stage_read(a, 0, 0, 128) == 0, "A reads");
+	stage_end(c);
+}
+
 /* A page of site 1 cannot be read any more. The server goes on, and has it again from the others: what is read
  * at last is there alone. */
 void scenario_p7_sector(struct cluster *c)
