@@ -15,6 +15,7 @@
 #define BLOCKS_CLEAN_MAX 262144
 #define BLOCKS_EVICTED_MAX (8u << 20)
 #define UNREADABLE_MAX 1024 /* pages that are remembered per file */
+#define REFUSED_INTENTS_MAX 64 /* one for each file; the oldest gives way */
 #define PAGE_UNKNOWN UINT32_MAX
 
 /* A stamped file under an exclusive lease, or in its recovery (pinned.c). */
@@ -69,12 +70,6 @@ struct file_blocks {
 		uint32_t page;
 	} *unreadable;
 	unsigned unreadable_n;
-	struct refused_intent { /* a logged record that writes a part of such a page; this outlasts the lease */
-		struct version version;
-		uint64_t epoch; /* of the last lease that it has ended */
-		uint8_t leases; /* how many it has ended, */
-		uint8_t tried;  /* ... with these slots and TRIED_ACCEPTING */
-	} refused;
 };
 
 /* How often written data has changed in memory, and the last time. */
@@ -82,6 +77,15 @@ struct vol_damage {
 	uint64_t times;
 	nsec_t at;
 	uint64_t ino;
+};
+
+/* A logged record that writes a part of an unreadable page. This outlasts the lease and the `struct file`. */
+struct refused_intent {
+	uint64_t ino;
+	struct version version;
+	uint64_t epoch; /* of the last lease that it has ended */
+	uint8_t leases; /* how many it has ended, */
+	uint8_t tried;  /* ... with these slots and TRIED_ACCEPTING */
 };
 
 struct vol_blocks {
@@ -104,6 +108,8 @@ struct vol_blocks {
 	struct vol_timer room_timer;
 	struct vol_req *unpromised; /* writes that wait until two replicas of each block have reserved space */
 	bool retrying;              /* buffer_retry() is running */
+	struct refused_intent refused[REFUSED_INTENTS_MAX];
+	unsigned next_refused;
 };
 
 /* --- blocks.c --- */

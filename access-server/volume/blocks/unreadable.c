@@ -69,28 +69,39 @@ bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end)
 	return false;
 }
 
+static struct refused_intent *find_refused(const struct file *f)
+{
+	for (unsigned i = 0; i < REFUSED_INTENTS_MAX; i++)
+		if (f->v->blocks.refused[i].ino == f->ino)
+			return &f->v->blocks.refused[i];
+	return NULL;
+}
+
 void unreadable_refuses(struct file *f, struct version intent)
 {
-	struct refused_intent *r = &f->blocks.refused;
+	struct vol_blocks *all = &f->v->blocks;
+	struct refused_intent *r = find_refused(f);
 
-	if (r->epoch == f->lease.epoch)
+	if (!r)
+		r = &all->refused[all->next_refused++ % REFUSED_INTENTS_MAX];
+	else if (r->epoch == f->lease.epoch)
 		return;
-	if (!version_eq(r->version, intent))
-		*r = (struct refused_intent){.version = intent};
+	if (r->ino != f->ino || !version_eq(r->version, intent))
+		*r = (struct refused_intent){.ino = f->ino, .version = intent};
 	r->epoch = f->lease.epoch;
 	r->leases++;
 }
 
 bool unreadable_stops_replay(struct file *f, struct version intent, unsigned slots, bool accepting)
 {
-	struct refused_intent *r = &f->blocks.refused;
+	struct refused_intent *r = find_refused(f);
 	const unsigned with = slots | (accepting ? TRIED_ACCEPTING : 0);
 
-	if (!version_eq(r->version, intent))
+	if (!r || !version_eq(r->version, intent))
 		return false;
 	if (with & ~(unsigned)r->tried)
 		r->leases = 0;
-	r->tried |= (uint8_t)with;
+	r->tried = (uint8_t)with;
 	return r->leases >= REFUSALS_MAX;
 }
 

@@ -1,5 +1,6 @@
 /* Trap L7: the intent log has a confirmed write that no replica can take, since it covers a part of a bad page.
  * The guest (vm.h) reads all of its disks at each start, so these use a file of the history. */
+#include "tests/sim/clients/qemu.h"
 #include "tests/sim/scenarios/local/steps.h"
 
 #define BAD_PAGE 3
@@ -59,6 +60,26 @@ static struct client *start_until_one_waits(struct cluster *c, unsigned site)
 	}
 }
 
+/* After the takeover. */
+static void end_by_accepting(struct cluster *c, unsigned site)
+{
+	struct client *cl;
+
+	stage_wait(c, 5 * NSEC_SEC);
+	cl = start_until_one_waits(c, site);
+	stage_accept_loss(c, 0);
+	must(c, stage_finish(cl, STAGE_OP_MAX) == -EIO, "P7: the page is still lost");
+	for (unsigned n = 0;; n++) {
+		must(c, n < STARTS_MAX, "P7: a write of the whole page repairs it");
+		stage_wait(c, 5 * NSEC_SEC);
+		cl = stage_client(c, site);
+		if (stage_open(cl, 0) == 0 && stage_write(cl, 0, BAD_PAGE * PAGE_UNITS, PAGE_UNITS, true) == 0)
+			break;
+	}
+	must(c, stage_read(cl, 0, 0, FILE_UNITS) == 0, "all can be read");
+	stage_end(c);
+}
+
 /* With odd seeds the next programs start in another site. With half of them, the third replica lags. */
 void scenario_l7_lost_page(struct cluster *c)
 {
@@ -76,22 +97,49 @@ void scenario_l7_lost_page(struct cluster *c)
 	stage_wait(c, 5 * NSEC_SEC);
 	(void)start_until_one_waits(c, site);
 	must(c, takeover_order(c, c->hist.file[0].ino), "a takeover is offered");
-	stage_wait(c, 5 * NSEC_SEC);
-	cl = start_until_one_waits(c, site);
-	stage_accept_loss(c, 0);
-	must(c, stage_finish(cl, STAGE_OP_MAX) == -EIO, "P7: the page is still lost");
+	end_by_accepting(c, site);
+}
+
+void shape_local_nbd(struct shape *s)
+{
+	shape_local(s);
+	s->nbd = true;
+	s->restarts = false;
+}
+
+/* No kernel holds the inode between two starts on NBD, so their host frees what it has of the file. */
+void scenario_l7_lost_page_nbd(struct cluster *c)
+{
+	static struct qemu q;
+	const unsigned site = 1 + (unsigned)(c->shape.seed % 3);
+	const struct qemu_op read = {.command = NBD_CMD_READ, .page = BAD_PAGE, .pages = 1};
+	struct client *cl = start_with_file(c);
+
+	commit_to_bad_page(c, cl, 3);
 	for (unsigned n = 0;; n++) {
-		must(c, n < STARTS_MAX, "P7: a write of the whole page repairs it");
-		stage_wait(c, 5 * NSEC_SEC);
-		cl = stage_client(c, site);
-		if (stage_open(cl, 0) == 0 && stage_write(cl, 0, BAD_PAGE * PAGE_UNITS, PAGE_UNITS, true) == 0)
+		must(c, n < STARTS_MAX, "L7: the file waits instead of failing again and again");
+		stage_wait(c, (c->shape.seed % 2 ? 5 : 100) * NSEC_SEC);
+		if (qemu_start(&q, stage_access(c, site), "raw:/f0", NULL) && qemu_do(&q, read) == -ETIMEDOUT)
 			break;
+		qemu_kill(&q);
 	}
-	must(c, stage_read(cl, 0, 0, FILE_UNITS) == 0, "all can be read");
+	must(c, takeover_order(c, c->hist.file[0].ino), "a takeover is offered");
+	qemu_kill(&q);
+	end_by_accepting(c, site);
+}
+
+static void must_return(struct cluster *c, struct client *cl)
+{
+	stage_restart(c, cluster_core_id(3, 0));
+	must(c, stage_finish(cl, STAGE_OP_MAX) != -ETIMEDOUT, "L7: the wait ends without the operator");
+	stage_wait(c, 5 * NSEC_SEC); /* a read does not wait for the repair of a stale replica */
+	cl = stage_client(c, 1);
+	must(c, stage_open(cl, 0) == 0 && stage_read(cl, 0, 0, FILE_UNITS) == 0, "P14: the commit is there");
 	stage_end(c);
 }
 
-void scenario_l7_page_returns(struct cluster *c)
+/* Returns a program that waits for the only replica with the good page. */
+static struct client *wait_for_third(struct cluster *c)
 {
 	struct client *cl = start_with_file(c);
 
@@ -99,11 +147,25 @@ void scenario_l7_page_returns(struct cluster *c)
 	warm(c, cl);
 	commit_to_bad_page(c, cl, 2);
 	stage_wait(c, 5 * NSEC_SEC);
-	cl = start_until_one_waits(c, 1);
-	stage_restart(c, cluster_core_id(3, 0));
-	must(c, stage_finish(cl, STAGE_OP_MAX) != -ETIMEDOUT, "L7: the wait ends without the operator");
-	stage_wait(c, 5 * NSEC_SEC); /* a read does not wait for the repair of a stale replica */
-	cl = stage_client(c, 1);
-	must(c, stage_open(cl, 0) == 0 && stage_read(cl, 0, 0, FILE_UNITS) == 0, "P14: the commit is there");
-	stage_end(c);
+	return start_until_one_waits(c, 1);
+}
+
+void scenario_l7_page_returns(struct cluster *c)
+{
+	must_return(c, wait_for_third(c));
+}
+
+/* The replica takes part in a recovery, and goes away before anybody has read its page. */
+void scenario_l7_page_returns_twice(struct cluster *c)
+{
+	const server_id_t third = cluster_core_id(3, 0);
+	struct client *cl = wait_for_third(c);
+
+	(void)stage_drop(c, MSG_TYPE_read_reply, third, 0);
+	stage_restart(c, third);
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_crash(c, third, false);
+	stage_lift(c);
+	(void)stage_finish(cl, STAGE_OP_MAX);
+	must_return(c, start_until_one_waits(c, 1));
 }
