@@ -224,6 +224,8 @@ enum leaseless_bug {
 	VOLUME_BUG_AGAIN_RELEASES,    /* A17: a second call for a new recovery begins a release */
 	VOLUME_BUG_SCAN_ASKS_ONCE,    /* P6: a scan never asks a repaired replica again */
 	VOLUME_BUG_KEEPS_BAD_PAGE,    /* P7: a repair that leaves the bad page in place counts as done */
+	VOLUME_BUG_TARGET_UNASKED,    /* P7: a page counts as lost, although the target of the repair has it */
+	VOLUME_BUG_AHEAD_STAYS_STALE, /* P7: the only replica that has taken a write stays stale */
 	VOLUME_BUG_REPLAYS_IN_VAIN,   /* L7: every recovery replays a write to a part of a lost page */
 	VOLUME_BUG_BAD_LOG_UNTOLD,    /* L7: no command gives up a bad log after a takeover */
 	VOLUME_BUG_TOLD_ONE,          /* P1: of the fsyncs that wait, only one reports a loss */

@@ -259,6 +259,10 @@ bool lag_mark_stale(struct file *f, uint64_t no, unsigned i)
 
 bool lag_mark_lacking(struct file *f, uint64_t no, unsigned i)
 {
+	struct block *b = block_find(f, no);
+
+	if (b)
+		b->only_bad &= (uint8_t)~(1u << i);
 	return stale_get(&f->blocks.stale, no) >> i & 1 || mark_unsynced(f, no, no, i);
 }
 

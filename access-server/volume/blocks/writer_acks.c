@@ -113,6 +113,23 @@ static bool on_lost_page(const struct block *b, struct version asked)
 	return true;
 }
 
+/* Replica i cannot take the record, and is to be copied from one that has. If that one is stale by a bad page of
+ * its own, nothing could be copied in either direction. It lacks only records that are still kept for replica i,
+ * so it may count again. */
+static void prefer_those_ahead(struct block *b, unsigned i, struct version asked)
+{
+	struct file *f = b->f;
+
+	if (block_stale(f, b) >> i & 1 || !b->records || version_cmp(asked, b->records->version) < 0)
+		return;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (k != i && (b->only_bad & ~b->ahead) >> k & 1 && !lag_unsynced(f, b->server[k]) &&
+		    version_cmp(b->durable[k], asked) >= 0) {
+			stale_clear(&f->blocks.stale, b->no, b->no, k);
+			b->only_bad &= (uint8_t)~(1u << k);
+		}
+}
+
 /* False: the lease was lost, and the block freed. */
 static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply *r)
 {
@@ -142,6 +159,7 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		 * block. */
 		b->want_stale |= (uint8_t)(1u << i);
 		b->stuck = b->stuck || file_slots(f) == 1 || on_lost_page(b, r->asked);
+		prefer_those_ahead(b, i, r->asked);
 		lag_note_bad(f, b->no, b->server[i], PAGE_UNKNOWN);
 		return true;
 	case STATUS_OK:

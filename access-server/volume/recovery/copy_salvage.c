@@ -24,14 +24,24 @@ void copy_note_lost(const struct copy *c)
 			unreadable_add(c->f, c->no, p);
 }
 
+/* True if the target may have refused a write to this page that a spare replica has taken. That replica is then
+ * the source to take. */
+static bool taken_elsewhere(const struct copy *c, uint32_t p)
+{
+	const struct block *b = c->whole && c->newer ? block_find(c->f, c->no) : NULL;
+
+	for (const struct record *r = b ? b->records : NULL; r; r = r->next)
+		if (version_cmp(r->version, c->at) > 0 && r->off < (p + 1) * PAGE_BYTES &&
+		    r->off + r->len > p * PAGE_BYTES)
+			return true;
+	return false;
+}
+
 /* All spare replicas were asked. */
 static void bad_pages_end(struct copy *c)
 {
-	/* The target may have refused a write for this very page. The newer replica is then the source to take. */
-	const bool may_keep = c->comparable && !(c->whole && c->newer);
-
 	for (uint32_t p = c->first; p < c->first + c->pages; p++)
-		if (c->page[p] == PAGE_BAD && may_keep && copy_same_sum(c, p))
+		if (c->page[p] == PAGE_BAD && c->comparable && copy_same_sum(c, p) && !taken_elsewhere(c, p))
 			c->page[p] = PAGE_KEPT;
 	c->bad = !c->newer && (any(c, PAGE_BAD) || any(c, PAGE_KEPT));
 	if (any(c, PAGE_BAD) && (!c->may_lose || c->unasked || c->newer))
@@ -167,6 +177,8 @@ static void spare_next(struct copy *c)
 
 void copy_bad_pages(struct copy *c)
 {
+	if (c->whole && c->comparable && !c->step) /* the target's bad page may be another one */
+		c->spare |= (uint8_t)(1u << c->to);
 	rebuild_from_nothing(c);
 	spare_next(c);
 }

@@ -108,6 +108,27 @@ void scenario_p7_merge_one(struct cluster *c)
 	stage_end(c);
 }
 
+/* Each of three pages of a block is bad on up to two replicas, and a part of each is written before one fsync.
+ * Any 1,029 successive seeds have all such cases. */
+void scenario_p7_merge_any(struct cluster *c)
+{
+	const unsigned page_units = 8, subsets = 7;
+	struct client *a = stage_start_at(c, 1 + (unsigned)(c->shape.seed % 3));
+	uint64_t drawn = c->shape.seed * 149; /* spreads a few seeds over the cases */
+
+	stage_expect(c, stage_open(a, 0) == 0 && stage_write(a, 0, 0, 128, true) == 0, "first write");
+	stage_wait(c, NSEC_SEC);
+	for (unsigned page = 0; page < 3; page++, drawn /= subsets)
+		for (unsigned s = 0; s < 3; s++)
+			if (drawn % subsets >> s & 1)
+				stage_rot(c, cluster_core_id(s + 1, 0), 0, page);
+	for (unsigned page = 0; page < 3; page++)
+		stage_expect(c, stage_write(a, 0, page * page_units + 1, 1, false) == 0, "a small write");
+	stage_expect(c, stage_sync(a, 0) == 0, "P7: the writes are flushed");
+	stage_expect(c, stage_read(a, 0, 0, 128) == 0, "A reads");
+	stage_end(c);
+}
+
 /* A page of site 1 cannot be read any more. The server goes on, and has it again from the others: what is read
  * at last is there alone. */
 void scenario_p7_sector(struct cluster *c)
