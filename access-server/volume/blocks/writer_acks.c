@@ -113,15 +113,20 @@ static bool on_lost_page(const struct block *b, struct version asked)
 	return true;
 }
 
-/* Replica i cannot take the record, and is to be copied from one that has. If that one is stale by a bad page of
- * its own, nothing could be copied in either direction. It lacks only records that are still kept for replica i,
+/* Replica i cannot take the record, and is to be copied from one that has. If the only one is stale by a bad page
+ * of its own, nothing could be copied in either direction. It lacks only records that are still kept for replica i,
  * so it may count again. */
 static void prefer_those_ahead(struct block *b, unsigned i, struct version asked)
 {
 	struct file *f = b->f;
+	const uint8_t stale = block_stale(f, b);
 
-	if (block_stale(f, b) >> i & 1 || !b->records || version_cmp(asked, b->records->version) < 0)
+	if (stale >> i & 1 || !b->records || version_cmp(asked, b->records->version) < 0)
 		return;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (!(stale >> k & 1) && version_cmp(b->durable[k], asked) >= 0 &&
+		    !peer_get(f->v, b->server[k])->down)
+			return;
 	for (unsigned k = 0; k < SLOTS; k++)
 		if (k != i && (b->only_bad & ~b->ahead) >> k & 1 && !lag_unsynced(f, b->server[k]) &&
 		    version_cmp(b->durable[k], asked) >= 0) {

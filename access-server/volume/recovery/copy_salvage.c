@@ -126,6 +126,7 @@ static bool on_spare_page(struct rpc *rpc, const struct msg *m)
 
 	if (!copy_take(rpc, m, &finished))
 		return finished;
+	c->began = c->f->v->now; /* each bad page takes a round trip, which the deadline does not allow for */
 	c->unasked = c->unasked || (r->status != STATUS_OK && r->status != STATUS_BAD_PAGE);
 	if (r->status == STATUS_OK && m->payload.len == PAGE_BYTES)
 		try_page(c, p, slice_data(m->payload));
