@@ -762,6 +762,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_COPY_PROVES), BY_SCENARIO("a19-left-behind")},
         {"site-untried", "A19: a site that is gone never had two replicas",
          BUGS(CATALOG_BUG_SITE_UNTRIED), BY_SCENARIO("a19-bystander-left")},
+        {"never-left", "A19: a file without a new seal has all its former replicas",
+         BUGS(CATALOG_BUG_NEVER_LEFT), BY_SCENARIO("a19-shrunk")},
         {"maps-again", "A19: versions of the map come twice",
          BUGS(CATALOG_BUG_MAPS_AGAIN), BY_SCENARIO("a19-moved")},
         {"epochs-again", "A19: epochs come twice",

@@ -132,6 +132,7 @@ static bool went_back(struct catalog *c, const struct restore_core *k)
 
 static void meet(struct restore *r, struct restore_core *k)
 {
+	struct server_record s;
 	struct cursor c;
 	const int rc = ask(r, k, INVENTORY_MEET, NULL, 0, &c);
 
@@ -143,6 +144,7 @@ static void meet(struct restore *r, struct restore_core *k)
 	check_answer(r, k, cursor_done(&c));
 	k->unused = !k->disk.registered;
 	k->present = k->disk.registered && !went_back(r->c, k);
+	k->same_disk = k->present && server_load(r->c, k->server.id, &s) && s.disk == k->disk.disk;
 	if (k->present)
 		fetch_maps(r, k);
 }

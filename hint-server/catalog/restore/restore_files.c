@@ -543,6 +543,10 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 	}
 	f->unchanged = is_unchanged(r, f);
 	place_file(r, f);
+	if (f->unchanged && f->layout.map && place_was_left(r, f)) {
+		f->unchanged = false;
+		place_file(r, f);
+	}
 	if (!f->layout.map) {
 		restore_fail(r, ERR_CORRUPT, "no map has a place for file %" PRIu64, ino);
 		return true;

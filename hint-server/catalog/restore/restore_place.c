@@ -133,6 +133,22 @@ struct standing place_standing(const struct restore *r, const struct restore_fil
 	return out;
 }
 
+/* A file that only gives up replicas is not sealed anew. It shows only in that too few of its servers know the
+ * file, and that all the others have kept their disks, and are drained. */
+bool place_was_left(const struct restore *r, const struct restore_file *f)
+{
+	const struct layout *l = &f->layout;
+	const struct placed p = {r, f, l};
+
+	if (place_standing(r, f, l).decides)
+		return false;
+	for (const struct map_server *s = l->map->server; s < l->map->server + l->map->servers; s++)
+		if (slots_in_site(l->site, s->site) && does_not_count(&p, s->id) &&
+		    (!cores_find(r, s->id)->same_disk || map_find_server(r->map[r->maps - 1].map, s->id)))
+			return false;
+	return true;
+}
+
 /* --- the search --- */
 
 struct fit {
@@ -378,6 +394,8 @@ static void merge_lists(const struct restore *r, struct restore_file *f)
 
 	for (unsigned i = 0; i < f->holdings; i++)
 		all += f->holding[i].blocks;
+	mem_free(f->best);
+	f->blocks = 0;
 	f->best = mem_new_array(all + 1, sizeof(*f->best));
 	all = 0;
 	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
@@ -403,6 +421,7 @@ void place_file(const struct restore *r, struct restore_file *f)
 	s.f = f;
 	s.sites = s.trieds = 0;
 	s.best = (struct fit){0};
+	f->layout = (struct layout){0};
 	merge_lists(r, f);
 	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++) {
 		oldest = MAX(oldest, (uint32_t)h->file.map);

@@ -14,6 +14,7 @@ struct restore_core {
 	char tried[ADDR_TEXT_MAX];
 	bool present;
 	bool unused;                /* it answers, but has never served: it may be a new disk */
+	bool same_disk;             /* it is present, with the disk that the copy knows */
 	struct inventory_disk disk;
 
 	struct inventory_bytes list; /* the last one that it sent */
@@ -161,6 +162,7 @@ unsigned maps_find(const struct restore *r, uint64_t was); /* the last one up to
 
 /* --- restore_place.c --- */
 void place_file(const struct restore *r, struct restore_file *f); /* sets best and layout; map NULL: none */
+bool place_was_left(const struct restore *r, const struct restore_file *f); /* the copy's layout, since then */
 void place_view(const struct restore *r, const struct restore_file *f, const struct layout *l, uint64_t no,
                 struct block_view *out);
 struct standing {

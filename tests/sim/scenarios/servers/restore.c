@@ -465,6 +465,36 @@ void scenario_a19_moved(struct cluster *c)
 	restorer_end(r);
 }
 
+static void drain_site(struct cluster *c, uint16_t site)
+{
+	struct node *leader = stage_need_leader(c);
+
+	stage_expect(c, hint_drain_site(leader->hint, site, DRAIN_CONFIRMED) == STATUS_OK, "drain");
+	node_after(leader);
+}
+
+/* A file has moved to two further sites before the copy. After it, these are drained too and collect the file,
+ * while the only server that is left sees nothing of that. */
+void scenario_a19_shrunk(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	const uint16_t *had = c->hist.file[4].site;
+
+	c->shape.moves = true;
+	drain_site(c, had[1]);
+	drain_site(c, had[2]);
+	stage_wait(c, 30 * NSEC_SEC);
+	restorer_copy(r);
+	for (uint16_t site = 1; site <= c->shape.sites; site++)
+		if (site != had[0] && site != had[1] && site != had[2])
+			drain_site(c, site);
+	stage_wait(c, 30 * NSEC_SEC); /* the collector walks over all files */
+	if (lose_and_restore(r))
+		stage_expect(c, !has(r, 4, RESTORE_WAITS), "P12: no file waits for servers that it has left");
+	restorer_end(r);
+}
+
 static bool lacks_block_0(const struct node *n, uint64_t ino)
 {
 	struct store_file rec;
