@@ -133,8 +133,18 @@ struct standing place_standing(const struct restore *r, const struct restore_fil
 	return out;
 }
 
+static bool later_maps_are_present(const struct restore *r, const struct restore_file *f)
+{
+	for (const struct restore_map *m = r->map + maps_find(r, f->i.map); m < r->map + r->maps; m++)
+		for (const struct map_server *s = m->map->server; s < m->map->server + m->map->servers; s++)
+			if (!cores_find(r, s->id)->present)
+				return false;
+	return true;
+}
+
 /* A file that only gives up replicas is not sealed anew. It shows only in that too few of its servers know the
- * file, and that all the others have kept their disks, and are drained. */
+ * file, and that all the others have kept their disks, and are drained. What is left has to be all of the file:
+ * no replica lagged at the copy, and no absent server can have had it since. */
 bool place_was_left(const struct restore *r, const struct restore_file *f)
 {
 	const struct layout *l = &f->layout;
@@ -142,9 +152,12 @@ bool place_was_left(const struct restore *r, const struct restore_file *f)
 
 	if (place_standing(r, f, l).decides)
 		return false;
+	if (f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS) || !later_maps_are_present(r, f))
+		return false;
 	for (const struct map_server *s = l->map->server; s < l->map->server + l->map->servers; s++)
 		if (slots_in_site(l->site, s->site) && does_not_count(&p, s->id) &&
-		    (!cores_find(r, s->id)->same_disk || map_find_server(r->map[r->maps - 1].map, s->id)))
+		    (holding_at(f, s->id) || !cores_find(r, s->id)->same_disk ||
+		     map_find_server(r->map[r->maps - 1].map, s->id)))
 			return false;
 	return true;
 }
