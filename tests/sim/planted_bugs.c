@@ -469,7 +469,7 @@ const struct planted_bug planted_bugs[] = {
         {"scan-late", "P1: or a scan",
          BUGS(VOLUME_BUG_SCAN_LATE), BY_SCENARIO("scan-overtaken")},
         {"lacks-unknown", "P1: a scan misses a block that lags on two replicas, one after the other",
-         BUGS(VOLUME_BUG_LACKS_UNKNOWN), BY_SCENARIO("scan-lost-twice")},
+         BUGS(VOLUME_BUG_LACKS_UNKNOWN, VOLUME_BUG_SCAN_ASKS_ONCE), BY_SCENARIO("scan-lost-twice")},
         {"bad-unlisted", "P1: or that has a bad page on the second",
          BUGS(VOLUME_BUG_BAD_UNLISTED), BY_SCENARIO("scan-rots")},
         {"seek-unleased", "P1: a seek finds a hole on the server that a replica has left",

@@ -235,7 +235,7 @@ void scenario_scan_overtaken(struct cluster *c)
 }
 
 /* Site 3 answers a seek's scan before it has the block, and site 1 never. Returns the rule that keeps site 2
- * from answering. No copy reaches that site. */
+ * from answering. No copy reaches that site. After half a second the scan begins again, and site 3 is enough. */
 static struct stage_rule *begin_long_scan(struct cluster *c, struct client *d)
 {
 	struct stage_rule *lists = stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(2, 0), 0);
@@ -243,7 +243,7 @@ static struct stage_rule *begin_long_scan(struct cluster *c, struct client *d)
 	stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(1, 0), 0);
 	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
 	stage_begin_seek(d, 1, 16, 16);
-	stage_expect(c, stage_finish(d, NSEC_SEC) == -ETIMEDOUT, "a seek waits for a second list");
+	stage_expect(c, stage_finish(d, 100 * NSEC_MSEC) == -ETIMEDOUT, "a seek waits for a second list");
 	return lists;
 }
 
