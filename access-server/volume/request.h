@@ -47,6 +47,7 @@ enum vol_flags {
 	VOL_F_MARKER = 1 << 27,    /* SETLK, GETLK: no lock, but a record that a client has the file open */
 	                           /* for writing (LOCK_MARKER) */
 	VOL_F_BY_WRITER = 1 << 24, /* READ without a handle: the client has the file open for writing */
+	VOL_F_RESUMED = 1 << 26,   /* READDIR: the listing may have begun on another server */
 	VOL_F_STANDBY = 1 << 28,   /* SETLK with VOL_F_WAIT: an election, so the wait is no stall */
 
 	/* after a restart (front.h) */

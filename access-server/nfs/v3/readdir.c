@@ -147,6 +147,8 @@ static void ask(struct op *op)
 	op->req.off = op->v3.cookie;
 	op->req.len = MAX(op->v3.entries.cap - op->v3.entries.len, (size_t)ASK_BYTES_MIN);
 	op->req.flags = is_plus(op) ? VOL_F_PLUS : 0;
+	if (op->v3.entries.len == 0) /* the cookie is the client's */
+		op->req.flags |= VOL_F_RESUMED;
 	serve_submit(op);
 }
 

@@ -2,7 +2,8 @@
  *
  * A page serves readers at any cookie inside it. A listing from the beginning is fetched afresh
  * unless the directory's lease is held; going on in a page fetched since then needs no lease, for
- * readdir(3) owes entries as they were at rewinddir or later. */
+ * readdir(3) owes entries as they were at rewinddir or later. A listing that may have begun on another
+ * server counts as a beginning here. */
 #include "access-server/volume/names/deleg.h"
 
 #define COOKIE_AT 8   /* in a record, which has u64 ino, u64 next cookie, u32 type, u16 name length, name */
@@ -129,12 +130,14 @@ void names_readdir(struct volume *v, struct vol_req *req)
 	struct item *page = NULL;
 	struct name_op *op;
 	uint32_t off = 0;
+	bool afresh;
 
 	if (req->front)
 		names_ahead_reads(v, req->ino);
 	if (req->off == 0 && req->front)
 		deleg_listed(v, req->ino);
-	if (n && req->off == 0 && !node_usable(v, n))
+	afresh = n && (req->off == 0 || req->flags & VOL_F_RESUMED) && !node_usable(v, n);
+	if (afresh)
 		node_drop_kind(v, n, ITEM_DIRENTS);
 	n = node_find(v, req->ino);
 	if (n)
@@ -154,6 +157,6 @@ void names_readdir(struct volume *v, struct vol_req *req)
 	op->ask.q_readdir.dir = req->ino;
 	op->ask.q_readdir.cookie = req->off;
 	op->ask.q_readdir.bytes_max = MIN(v->config.dirents_bytes,
-	                                  req->off ? NAMES_DIRENTS_BYTES : NAMES_DIRENTS_FIRST);
+	                                  req->off && !afresh ? NAMES_DIRENTS_BYTES : NAMES_DIRENTS_FIRST);
 	op_send(op);
 }

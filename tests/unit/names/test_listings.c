@@ -187,6 +187,24 @@ Test(listings, a_listing_without_a_lease_is_fetched_afresh_from_the_beginning)
 	       "ask readdir 1 cookie 0\n");
 }
 
+Test(listings, one_that_began_on_another_server_goes_on_only_with_a_leased_page)
+{
+	uint8_t page[100];
+
+	readdir(1, 0, 30);
+	answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, page, three_records(page), false, 0);
+	settle();
+	readdir_resumed(1, 1, 30);
+	answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, page, put_record(page, 14, 4, "d"), true, 0);
+	settle();
+	readdir_resumed(1, 1, 30);
+	expect("ask readdir 1 cookie 0\n"
+	       "done readdir: 23 bytes\n"
+	       "ask readdir 1 cookie 1\n"
+	       "done readdir: 23 bytes\n"
+	       "done readdir: 23 bytes\n");
+}
+
 Test(listings, a_change_of_our_own_drops_the_listing)
 {
 	uint8_t page[100];

@@ -417,6 +417,16 @@ struct vol_req *readdir(uint64_t dir, uint64_t cookie, uint64_t len)
 	return go(r);
 }
 
+struct vol_req *readdir_resumed(uint64_t dir, uint64_t cookie, uint64_t len)
+{
+	struct vol_req *r = req_new(VOL_READDIR, dir);
+
+	r->flags = VOL_F_RESUMED;
+	r->off = cookie;
+	r->len = len;
+	return go(r);
+}
+
 struct vol_req *readdir_plus(uint64_t dir, uint64_t cookie, uint64_t len)
 {
 	struct vol_req *r = req_new(VOL_READDIR, dir);
