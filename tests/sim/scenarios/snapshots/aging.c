@@ -10,6 +10,9 @@
 #define LINK (1000000000u / 8)
 #define SITES 3
 #define WAIT_MAX (500 * NSEC_MSEC)
+/* A window shrinks only after slow pieces, so one commit can wait for a whole one: less than the second of P6. */
+#define WINDOW_SEEKS 64
+#define WAIT_BESIDES (100 * NSEC_MSEC) /* its round trip and its own seeks */
 #define REBUILD_MAX (300 * NSEC_SEC)
 
 void shape_aging(struct shape *s)
@@ -79,7 +82,7 @@ static uint64_t rebuild(struct cluster *c, struct aged *a, unsigned site, uint64
 }
 
 static void expect_bounded(struct cluster *c, const char *what, uint64_t read, uint64_t asked, unsigned percent,
-                           struct load *guest)
+                           struct load *guest, nsec_t seek)
 {
 	const struct load_lap lap = load_lap(guest);
 
@@ -87,7 +90,7 @@ static void expect_bounded(struct cluster *c, const char *what, uint64_t read, u
 	            read, asked, lap.longest / NSEC_MSEC);
 	if (read < asked * 9 / 10 || read > asked * percent / 100)
 		world_fail(&c->w, "B14: %s reads %" PRIu64 " bytes for %" PRIu64, what, read, asked);
-	else if (lap.commits == 0 || lap.longest > WAIT_MAX)
+	else if (lap.commits == 0 || lap.longest > MAX(WAIT_MAX, WINDOW_SEEKS * seek + WAIT_BESIDES))
 		world_fail(&c->w, "B14: beside %s a commit takes %" PRId64 " ms", what,
 		           lap.longest / NSEC_MSEC);
 	stage_stop_if_failed(c);
@@ -109,10 +112,10 @@ void scenario_b14(struct cluster *c)
 	guest = load_start(stage_access(c, 1), &(struct load_kind){PAGE_BYTES, 1, true, 1, MIB / 16});
 	aged_export(a, 1);
 	stage_wait(c, 10 * NSEC_SEC); /* for reads that nobody waits for any more */
-	expect_bounded(c, "an export", bytes_read(c, 0) - before, bytes, 120, guest);
+	expect_bounded(c, "an export", bytes_read(c, 0) - before, bytes, 120, guest, seek);
 	before = bytes_read(c, site);
 	(void)rebuild(c, a, site, bytes + retained, false);
-	expect_bounded(c, "a rebuild", bytes_read(c, site) - before, bytes + retained, 150, guest);
+	expect_bounded(c, "a rebuild", bytes_read(c, site) - before, bytes + retained, 150, guest, seek);
 	load_end(guest, stage_access(c, 2));
 	aged_end(a);
 	stage_end(c);
