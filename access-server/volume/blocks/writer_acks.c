@@ -113,9 +113,9 @@ static bool on_lost_page(const struct block *b, struct version asked)
 	return true;
 }
 
-/* Replica i cannot take the record, and is to be copied from one that has. If the only one is stale by a bad page
- * of its own, nothing could be copied in either direction. It lacks only records that are still kept for replica i,
- * so it may count again. */
+/* Replica i cannot take the record, and is to be copied from one that has. If the only one is stale by a bad
+ * page of its own, nothing could be copied in either direction. It lacks only records that are still kept for
+ * replica i, so it may count again. */
 static void prefer_those_ahead(struct block *b, unsigned i, struct version asked)
 {
 	struct file *f = b->f;

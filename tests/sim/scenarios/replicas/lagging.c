@@ -235,7 +235,7 @@ void scenario_scan_overtaken(struct cluster *c)
 }
 
 /* Site 3 answers a seek's scan before it has the block, and site 1 never. Returns the rule that keeps site 2
- * from answering. No copy reaches that site. After half a second the scan begins again, and site 3 is enough. */
+ * from answering. No copy reaches that site. The scan begins again after half a second. */
 static struct stage_rule *begin_long_scan(struct cluster *c, struct client *d)
 {
 	struct stage_rule *lists = stage_drop(c, MSG_TYPE_list_reply, cluster_core_id(2, 0), 0);

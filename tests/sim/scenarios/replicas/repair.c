@@ -91,8 +91,8 @@ void scenario_p7_pages(struct cluster *c)
 	stage_end(c);
 }
 
-/* The seed says which replica alone has a good page, and where a part of that page is written. That replica takes
- * the write, so the others can no longer get the page in their own version of the block. */
+/* The seed says which replica alone has a good page, and where a part of that page is written. That replica
+ * takes the write, so the others can no longer get the page in their own version of the block. */
 void scenario_p7_merge_one(struct cluster *c)
 {
 	const unsigned good = 1 + (unsigned)(c->shape.seed % 3), page = 3, page_units = 8;

@@ -10,7 +10,7 @@
 #define LINK (1000000000u / 8)
 #define SITES 3
 #define WAIT_MAX (500 * NSEC_MSEC)
-/* A window shrinks only after slow pieces, so one commit can wait for a whole one: less than the second of P6. */
+/* A window shrinks only after slow pieces, so one commit can wait for a whole one. P6 allows a second. */
 #define WINDOW_SEEKS 64
 #define WAIT_BESIDES (100 * NSEC_MSEC) /* its round trip and its own seeks */
 #define REBUILD_MAX (300 * NSEC_SEC)
