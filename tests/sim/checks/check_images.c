@@ -9,6 +9,7 @@
 
 #define TRIES 30
 #define PAUSE (500 * NSEC_MSEC)
+#define REPAIR_PAUSE (2 * NSEC_SEC) /* a snapshot recovers nothing, and background repair looks that often */
 #define PRUNED_MAX (90 * NSEC_SEC)
 
 static bool is_zero(const uint8_t *bytes, uint64_t from, uint64_t to)
@@ -184,7 +185,7 @@ static bool again(struct client *cl, unsigned *tries, const char *what, const st
 	if (++*tries == TRIES)
 		world_fail(&cl->c->w, "P13: %s %s on %u fails with %d, refusal %u", what, i->name, cl->n->id,
 		           cl->rc, image_job(cl)->refusal);
-	stage_wait(cl->c, PAUSE);
+	stage_wait(cl->c, image_job(cl)->refusal == REFUSED_UNCLEAN ? REPAIR_PAUSE : PAUSE);
 	return !cl->c->w.failed;
 }
 
