@@ -438,6 +438,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_LATE_DISK), BY_SCENARIO("a8-twice")},
         {"overtaken", "A8: ... or right behind that of the newest one, which has no session yet",
          BUGS(HINT_BUG_OVERTAKEN), BY_SCENARIO("a8-overtaken")},
+        {"skipped-start", "A8: a late word of a start that was never registered gets the disk refused",
+         BUGS(HINT_BUG_SKIPPED_START), BY_SCENARIO("a8-skipped")},
         {"counter-back", "A8: a late word sets an access server's counter back",
          BUGS(HINT_BUG_COUNTER_BACK), BY_SCENARIO("a8-counter")},
         {"full-kept", "P8: a new leader takes voters for full that were so when it led before",

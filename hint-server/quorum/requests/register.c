@@ -50,6 +50,19 @@ static bool other_disk_serves(struct hint *h, const struct msg_op_session *op)
 	return true;
 }
 
+/* True if a core server's disk shows less than that of the process which has a live session. It may be a late
+ * message of a predecessor that was never registered. Logged, it would mark the disk as refused while it
+ * serves. If the disk did go back, its process asks again, and the other session lapses soon. */
+static bool later_process_serves(struct hint *h, const struct msg_op_session *op)
+{
+	const struct sess *s = sessions_of_server(h, op->server);
+	struct catalog_server known;
+
+	return op->kind == SERVER_CORE && op->start > 1 && s && !sess_lapsed(h, s) &&
+	       catalog_server(h->catalog, op->server, &known) && known.disk == op->disk &&
+	       known.boot != op->boot && op->start <= known.start;
+}
+
 /* A disk that was reset to when it was new looks like a late message of a dead process, and is accepted only
  * if the server has no session. A lapsed session ends only when somebody needs what it has: here its
  * successor does. A late message arrives sooner than that, and only once. */
@@ -100,5 +113,5 @@ int registration_check(struct hint *h, struct request *r)
 		return STATUS_BUSY;
 	if (ends_lapsed(h, op))
 		return -EAGAIN;
-	return positions_went_back(h, op) ? STATUS_DISK : 0;
+	return positions_went_back(h, op) || later_process_serves(h, op) ? STATUS_DISK : 0;
 }

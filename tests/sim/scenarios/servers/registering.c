@@ -1,5 +1,6 @@
 /* Trap A8: servers register, and a late word of a dead process comes between. */
 
+#include "hint-server/catalog/catalog.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 /* A new disk: its first process dies before it is registered, and its request arrives after that of the second
@@ -70,6 +71,44 @@ void scenario_a8_overtaken(struct cluster *c)
 	stage_cut_hints(c, core->id, false);
 	stage_wait(c, 5 * NSEC_SEC);
 	stage_expect(c, session_valid(core->session), "the newest disk serves");
+	stage_end(c);
+}
+
+/* A disk that has served: one of its processes dies before it is registered, and its request arrives between
+ * the registration of the next one and the first heartbeat. The catalog must not take the disk for one that
+ * went back. */
+void scenario_a8_skipped(struct cluster *c)
+{
+	struct node *core = stage_core(c, 3, 0);
+	struct stage_rule *late;
+	struct catalog_server known;
+	nsec_t arrives;
+
+	stage_start(c);
+	stage_reboot(c, core->id, false);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, core->id, false);
+	late = stage_delay(c, MSG_TYPE_op_session, core->id, 0, 2 * NSEC_SEC);
+	stage_restart(c, core->id);
+	while (!late->hits)
+		stage_wait(c, NSEC_MSEC);
+	arrives = c->w.now + late->delay;
+	late->times = 0;
+	stage_drop(c, MSG_TYPE_heartbeat, core->id, 0);
+	stage_crash(c, core->id, false);
+	stage_wait(c, NSEC_SEC);
+	stage_restart(c, core->id);
+	stage_wait(c, arrives - c->w.now - NSEC_MSEC);
+	stage_need_leader(c);
+	stage_expect(c, catalog_server(stage_catalog(c), core->id, &known) && known.start == 4,
+	             "the next process is registered");
+	stage_wait(c, 200 * NSEC_MSEC);
+	stage_lift(c);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, session_valid(core->session), "it serves");
+	stage_need_leader(c);
+	if (!catalog_server(stage_catalog(c), core->id, &known) || known.flags & CATALOG_SERVER_REFUSED)
+		world_fail(&c->w, "A8: the disk of server %u serves, and counts as refused", core->id);
 	stage_end(c);
 }
 
