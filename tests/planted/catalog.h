@@ -93,4 +93,5 @@ enum catalog_bug {
 	CATALOG_BUG_CLASS_UNSEEN,    /* C1: maps with the same servers are taken to place a file alike */
 	CATALOG_BUG_CROSSES_CLASSES, /* C3: a site's last disk of a class is rebuilt onto the others */
 	CATALOG_BUG_STEPS_ONCE,      /* C10: the steps of a change of class are not repeated after a drain */
+	CATALOG_BUG_KEEPS_FOR_DELETED, /* A4: copies wait for the move of a file that has no name */
 };

@@ -440,6 +440,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_OVERTAKEN), BY_SCENARIO("a8-overtaken")},
         {"skipped-start", "A8: a late word of a start that was never registered gets the disk refused",
          BUGS(HINT_BUG_SKIPPED_START), BY_SCENARIO("a8-skipped")},
+        {"keeps-for-deleted", "A4: copies wait for the move of a file that has no name",
+         BUGS(CATALOG_BUG_KEEPS_FOR_DELETED), BY_SCENARIO("a4-drain-deleted")},
         {"counter-back", "A8: a late word sets an access server's counter back",
          BUGS(HINT_BUG_COUNTER_BACK), BY_SCENARIO("a8-counter")},
         {"full-kept", "P8: a new leader takes voters for full that were so when it led before",

@@ -299,14 +299,13 @@ static unsigned replica_at(const struct map *m, server_id_t server, const struct
 	return k;
 }
 
-static void put_answer(const struct catalog *c, uint8_t *out, const struct inode *i, enum q_files_what what,
-                       unsigned k)
+static void put_answer(uint8_t *out, const struct inode *i, uint64_t newest, enum q_files_what what, unsigned k)
 {
 	const uint32_t moved[SLOTS + 1] = {i->moved0, i->moved1, i->moved2, 0};
 
 	put_u64le(out, i->ino | (uint64_t)what << Q_FILES_WHAT_SHIFT);
 	put_u64le(out + 8, placement_id(i->map, moved[k]));
-	put_u64le(out + 16, c->meta.map);
+	put_u64le(out + 16, newest);
 	put_u16le(out + 24, i->site0);
 	put_u16le(out + 26, i->site1);
 	put_u16le(out + 28, i->site2);
@@ -327,7 +326,7 @@ static bool inherits(const struct catalog *c, const struct map *by, const struct
  * file belongs there, or single blocks (collect_moved.c). It must not while somebody
  * creates a replica there. That happens in an epoch in which the file is sealed there, and ends with the lease
  * of that epoch. Where the newest map has the file, blocks from an earlier epoch are kept for the next holder
- * to go on with.
+ * to go on with, unless the file has no name and so does not move.
  *
  * Nothing goes while a replica lags, unless the asker inherits from a drained server. If that one is dead the
  * lag ends only with the move, which may need the space. */
@@ -337,7 +336,7 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	const struct map *by;
 	struct inode i;
 	unsigned now, next;
-	bool held;
+	bool held, moves;
 
 	if (!inode_load(c, get_u64le(asked), &i) || !inode_is(&i, S_IFREG) ||
 	    i.flags & (INO_UNCLEAN | INO_RECOVER | INO_REFILL))
@@ -351,12 +350,15 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	if (i.flags & INO_STALE && !inherits(c, by, &sites, asker))
 		return false;
 	now = replica_at(by, asker, &sites);
-	next = replica_at(c->map, asker, &sites);
+	moves = inode_in_use(c, &i);
+	next = moves ? replica_at(c->map, asker, &sites) : now;
+	const uint64_t newest = moves ? c->meta.map : i.map;
+
 	if (now == SLOTS && next == SLOTS) {
-		put_answer(c, answer, &i, Q_FILES_LEFT, now);
+		put_answer(answer, &i, newest, Q_FILES_LEFT, now);
 		return !held;
 	}
-	put_answer(c, answer, &i, held ? Q_FILES_HELD : Q_FILES_PLACED, now < SLOTS ? now : next);
+	put_answer(answer, &i, newest, held ? Q_FILES_HELD : Q_FILES_PLACED, now < SLOTS ? now : next);
 	return tidy != i.map;
 }
 

@@ -386,6 +386,33 @@ void scenario_a4_drain_cut(struct cluster *c)
 	stage_end(c);
 }
 
+/* A move has copied a block, and then the file is deleted. It stays open, and never moves. */
+void scenario_a4_drain_deleted(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+	struct aged *image = aged_new(a->n, 8u << 20);
+	const struct node *other = stage_core(c, 2, 0);
+	uint64_t ino;
+	unsigned before;
+
+	stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "aged-0") == 0, "the image is there");
+	ino = a->req.attr.ino;
+	stage_wait(c, NSEC_SEC);
+	before = blocks_on(other, ino);
+	stage_drain(c, cluster_core_id(2, 1));
+	for (unsigned n = 0; n < 30000 && blocks_on(other, ino) == before; n++)
+		stage_wait(c, NSEC_MSEC);
+	stage_expect(c, blocks_on(other, ino) > before, "a block is copied");
+	stage_drop(c, MSG_TYPE_install_reply, other->id, 0);
+	stage_expect(c, stage_call(a, VOL_UNLINK, FILE_ROOT, "aged-0") == 0, "the image is deleted");
+	stage_lift(c);
+	stage_wait(c, 50 * NSEC_SEC);
+	stage_expect(c, blocks_on(other, ino) == before, "P8: the copies go");
+	stage_expect(c, stage_call(a, VOL_CREATE, FILE_ROOT, "aged-0") == 0, "the end has a name to remove");
+	aged_end(image);
+	stage_end(c);
+}
+
 /* Drains it while the file is written; then it is gone, and so is site 3. */
 static void drain_in_use(struct cluster *c, struct node *leader, struct client *a, server_id_t leaves)
 {
