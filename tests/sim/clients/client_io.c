@@ -126,6 +126,7 @@ static void read_done(struct client *cl)
 
 	if (cl->rc == 0) {
 		CHECK(cl->req.out_len <= cl->req.len);
+		op->past_end = (uint32_t)((cl->req.len - cl->req.out_len) / unit_bytes(cl));
 		op->values = mem_new_array(op->units, sizeof(*op->values));
 		for (uint32_t i = 0; i < op->units; i++)
 			op->values[i] = unit_value(cl, (uint64_t)(op->unit + i) * unit_bytes(cl));

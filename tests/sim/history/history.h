@@ -23,6 +23,7 @@ struct hist_op {
 	uint64_t value;              /* WRITE; 0: zeros. STAT: the size that was told */
 	bool cut;                    /* WRITE of zeros: the file ends at `unit` */
 	uint64_t *values;            /* READ: one per unit */
+	uint32_t past_end;           /* READ: so many of its last units lay beyond the file's end */
 	bool sync;
 	bool inexact;                /* STAT: a passive one, whose writer was absent */
 	bool read_only;              /* its handle */
@@ -46,6 +47,7 @@ struct hist_file {
 	uint16_t site[SLOTS];        /* where it lives */
 	bool gone;                   /* unlinked */
 	bool guessed;                /* a restore has reported its size as a guess */
+	uint32_t ops_before_guess;   /* ... and so many ops had begun by then */
 	uint64_t *first;             /* of a clone: the value of each unit at first; else NULL */
 	uint32_t family;             /* ... and the file that it descends from */
 };

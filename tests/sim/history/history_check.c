@@ -66,11 +66,16 @@ static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint
 	s->index[i] = ++s->ops;
 }
 
-static bool concerns(const struct hist_op *o, uint32_t file, uint32_t unit)
+/* Beyond the end a read shows only the size. A restore that reports the size as a guess (P12) can bring an
+ * unsynced write there into the file. */
+static bool concerns(const struct history *h, uint32_t op, uint32_t file, uint32_t unit)
 {
+	const struct hist_op *o = &h->op[op];
+	const uint32_t units = o->units - (op < h->file[file].ops_before_guess ? o->past_end : 0);
+
 	if (o->file != file)
 		return false;
-	return o->type == HIST_SYNC || (unit >= o->unit && unit < o->unit + o->units);
+	return o->type == HIST_SYNC || (unit >= o->unit && unit < o->unit + units);
 }
 
 static void add(struct scratch *s, enum register_event_type type, uint32_t arg, uint32_t stamp)
@@ -108,15 +113,15 @@ static void collect(const struct history *h, struct scratch *s, uint32_t file, u
 
 		switch (e->type) {
 		case HIST_INVOKE:
-			if (concerns(&h->op[e->arg], file, unit) && !h->op[e->arg].follows)
+			if (concerns(h, e->arg, file, unit) && !h->op[e->arg].follows)
 				invoke(h, s, e->arg, unit, i);
 			for (uint32_t op = 0; h->op[e->arg].leads && op < e->arg; op++)
-				if (h->op[op].follows == e->arg && concerns(&h->op[op], file, unit))
+				if (h->op[op].follows == e->arg && concerns(h, op, file, unit))
 					invoke(h, s, op, unit, i);
 			break;
 		case HIST_RETURN:
 		case HIST_FAIL:
-			if (concerns(&h->op[e->arg], file, unit))
+			if (concerns(h, e->arg, file, unit))
 				add(s, e->type == HIST_RETURN ? REG_RETURN : REG_FAIL,
 				    s->index[e->arg] - 1, i);
 			break;
