@@ -16,7 +16,7 @@
 	X(DELETED, "deleted", "on no disk any more, so its name was removed") \
 	X(DAMAGED, "damaged", "it has gaps, and may have been deleted in part: reading it fails until " \
 	                      "distcloud file recover --accept-loss") \
-	X(GUESSED, "size", "its size is a guess, so it may end in extra zeros") \
+	X(GUESSED, "size", "its size is a guess, so it may end in extra zeros or in unsynced data") \
 	X(EMPTY, "empty", "it was open for writing, and no disk has anything of it") \
 	X(THIN, "thin", "one disk alone has some of it: it was being deleted, or was never synced") \
 	X(OLDER, "older", "a disk has a newer block than its replicas") \

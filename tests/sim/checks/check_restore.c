@@ -180,7 +180,7 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		return;
 	}
 	if (HAS(r, f, GUESSED))
-		file->ops_before_guess = r->c->hist.ops;
+		file->guessed_at = history_stamp(&r->c->hist);
 	file->guessed |= HAS(r, f, GUESSED) || may_end_in_hole(&r->c->hist, f, i.fields.size);
 	/* The only copy of a block that nobody has synced may be unreadable, or wait for a replaced disk. */
 	file->gone |= HAS(r, f, THIN) && (some_disk_has_rotted(r->c) || HAS(r, f, WAITS)) &&

@@ -46,8 +46,8 @@ struct hist_file {
 	bool append;                 /* one write per chunk, each where the file ended */
 	uint16_t site[SLOTS];        /* where it lives */
 	bool gone;                   /* unlinked */
-	bool guessed;                /* a restore has reported its size as a guess */
-	uint32_t ops_before_guess;   /* ... and so many ops had begun by then */
+	bool guessed;                /* after a restore its size is not certain */
+	uint32_t guessed_at;         /* the stamp at which one has reported that; 0: none has */
 	uint64_t *first;             /* of a clone: the value of each unit at first; else NULL */
 	uint32_t family;             /* ... and the file that it descends from */
 };

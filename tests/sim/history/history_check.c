@@ -26,6 +26,7 @@ struct scratch {
 	uint32_t *index;     /* op of the history -> op of the register, plus 1 */
 	uint32_t *stamp;     /* the events of the history that can concern a unit of the current file */
 	unsigned ops, events, stamps;
+	uint32_t whole_from; /* of the reads before this op, only the units within the file count */
 	bool touched;
 };
 
@@ -66,12 +67,10 @@ static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint
 	s->index[i] = ++s->ops;
 }
 
-/* Beyond the end a read shows only the size. A restore that reports the size as a guess (P12) can bring an
- * unsynced write there into the file. */
-static bool concerns(const struct history *h, uint32_t op, uint32_t file, uint32_t unit)
+static bool concerns(const struct history *h, const struct scratch *s, uint32_t op, uint32_t file, uint32_t unit)
 {
 	const struct hist_op *o = &h->op[op];
-	const uint32_t units = o->units - (op < h->file[file].ops_before_guess ? o->past_end : 0);
+	const uint32_t units = o->units - (op < s->whole_from ? o->past_end : 0);
 
 	if (o->file != file)
 		return false;
@@ -90,10 +89,10 @@ static void invoke(const struct history *h, struct scratch *s, uint32_t op, uint
 }
 
 /* Most events are stats, or belong to another file. Each of the file's units would look at them. */
-static void select_events(const struct history *h, struct scratch *s, uint32_t file)
+static void select_events(const struct history *h, struct scratch *s, uint32_t file, uint32_t until)
 {
 	s->stamps = 0;
-	for (uint32_t i = 0; i < h->events; i++) {
+	for (uint32_t i = 0; i < until; i++) {
 		const struct hist_event *e = &h->event[i];
 		const bool of_op = e->type == HIST_INVOKE || e->type == HIST_RETURN || e->type == HIST_FAIL;
 		const struct hist_op *o = of_op ? &h->op[e->arg] : NULL;
@@ -113,15 +112,15 @@ static void collect(const struct history *h, struct scratch *s, uint32_t file, u
 
 		switch (e->type) {
 		case HIST_INVOKE:
-			if (concerns(h, e->arg, file, unit) && !h->op[e->arg].follows)
+			if (concerns(h, s, e->arg, file, unit) && !h->op[e->arg].follows)
 				invoke(h, s, e->arg, unit, i);
 			for (uint32_t op = 0; h->op[e->arg].leads && op < e->arg; op++)
-				if (h->op[op].follows == e->arg && concerns(h, op, file, unit))
+				if (h->op[op].follows == e->arg && concerns(h, s, op, file, unit))
 					invoke(h, s, op, unit, i);
 			break;
 		case HIST_RETURN:
 		case HIST_FAIL:
-			if (concerns(h, e->arg, file, unit))
+			if (concerns(h, s, e->arg, file, unit))
 				add(s, e->type == HIST_RETURN ? REG_RETURN : REG_FAIL,
 				    s->index[e->arg] - 1, i);
 			break;
@@ -283,6 +282,28 @@ static void check_unit(struct history *h, struct scratch *s, struct world *w, ui
 	history_stats.states_max = MAX(history_stats.states_max, report.states_max);
 }
 
+static void check_units(struct history *h, struct scratch *s, struct world *w, uint32_t file, uint32_t until)
+{
+	select_events(h, s, file, until);
+	for (uint32_t u = 0; u < FILE_BYTES / h->file[file].unit_bytes && !w->failed; u++)
+		check_unit(h, s, w, file, u);
+}
+
+/* Beyond the end a read shows only the size. A restore that reports the size as a guess (P12) can bring an
+ * unsynced write there into the file. So such reads have to fit the history until that restore, and no more. */
+static void check_contents(struct history *h, struct scratch *s, struct world *w, uint32_t file)
+{
+	const uint32_t guessed_at = h->file[file].guessed_at;
+
+	s->whole_from = 0;
+	if (guessed_at)
+		check_units(h, s, w, file, guessed_at);
+	for (uint32_t i = 0; i < guessed_at; i++)
+		if (h->event[i].type == HIST_INVOKE)
+			s->whole_from = h->event[i].arg + 1;
+	check_units(h, s, w, file, h->events);
+}
+
 static void check_prefix(struct history *h, struct world *w)
 {
 	struct prefix_report r;
@@ -375,11 +396,8 @@ void history_check(struct history *h, struct world *w)
 	history_stats.ops += h->ops + h->name_ops;
 	place_appends(h, w);
 	check_appends(h, w);
-	for (unsigned f = 0; f < h->files; f++) {
-		select_events(h, &s, f);
-		for (uint32_t u = 0; u < FILE_BYTES / h->file[f].unit_bytes && !w->failed; u++)
-			check_unit(h, &s, w, f, u);
-	}
+	for (unsigned f = 0; f < h->files; f++)
+		check_contents(h, &s, w, f);
 	if (!w->failed)
 		check_prefix(h, w);
 	if (!w->failed)
