@@ -1,5 +1,6 @@
 #include "tests/sim/checks/check_returns.h"
 
+#include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/wire/release.h"
 #include "tests/sim/clients/client.h"
@@ -125,18 +126,34 @@ void check_returns_uses(const struct client *cl, uint64_t ino)
 
 /* A repairer cannot tell a recall that arrives after its release from that of a lease whose grant it has
  * missed. So it asks for the file, with or without a stat. */
-void check_returns_arrived(struct cluster *c, const struct node *at, const struct msg *m)
+static void on_recall(struct cluster *c, const struct node *at, uint64_t ino, unsigned what)
 {
-	if (m->type != MSG_TYPE_recall || m->dst != at->id || !(m->recall.what & RECALL_HELD))
+	if (!(what & RECALL_HELD))
 		return;
 	for (unsigned i = c->returns.tenures; i-- > 0;) {
 		const struct tenure *t = &c->returns.tenure[i];
 
-		if (t->ino != m->recall.ino)
+		if (t->ino != ino)
 			continue;
-		if (t->server != at->id) /* the file has a later holder */
+		if (t->server != at->id || t->over) /* the file has a later holder, or none */
 			add_user(&c->returns, at->id, t->ino);
 		return;
+	}
+}
+
+void check_returns_arrived(struct cluster *c, const struct node *at, const struct msg *m)
+{
+	if (m->type == MSG_TYPE_recall && m->dst == at->id)
+		on_recall(c, at, m->recall.ino, m->recall.what);
+	if (m->type != MSG_TYPE_heartbeat_reply || m->dst != at->id)
+		return;
+	for (struct cursor all = {m->heartbeat_reply.recalls.p, m->heartbeat_reply.recalls.len, false};
+	     all.left > 0 && !all.bad;) {
+		const uint64_t ino = cursor_u64(&all);
+
+		on_recall(c, at, ino, cursor_u8(&all));
+		(void)cursor_u8(&all);  /* the lease that may be kept */
+		(void)cursor_u64(&all); /* the recall's id */
 	}
 }
 
