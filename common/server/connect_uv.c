@@ -166,7 +166,8 @@ static void on_recv(void *ctx, const struct msg *m)
 	}
 	if (m->dst != s->config.id || m->type == MSG_TYPE_report)
 		return;
-	if (m->type == MSG_TYPE_r_session && m->r_session.status != STATUS_OK && !only_told_its_start(s, m)) {
+	if (session_is_answered_by(s->session, m) && m->r_session.status != STATUS_OK &&
+	    !only_told_its_start(s, m)) {
 		say_refused(s, (enum status)m->r_session.status);
 		if (m->r_session.status == STATUS_DISK && s->config.kind == SERVER_ACCESS) {
 			s->id_taken = true;

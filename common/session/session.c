@@ -594,6 +594,11 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 	session_keep(s);
 }
 
+bool session_is_answered_by(const struct session *s, const struct msg *m)
+{
+	return m->type == MSG_TYPE_r_session && m->id != 0 && (m->id == s->open_id || m->id == s->again_id);
+}
+
 bool session_recv(struct session *s, const struct msg *m)
 {
 	bool ended = false;

@@ -107,6 +107,8 @@ void session_resume(struct session *s, unsigned i, struct session_call *c);
 
 /* A message from the catalog's side: replies, heartbeat replies. True if it was for this module. */
 bool session_recv(struct session *s, const struct msg *m);
+/* True if `m` answers this process's current registration, and not a late one of its predecessor. */
+bool session_is_answered_by(const struct session *s, const struct msg *m);
 void session_hint_down(struct session *s, server_id_t hint); /* the connection broke */
 /* The connection is there: what could not be sent goes out at once. Optional, saves waiting. */
 void session_hint_up(struct session *s, server_id_t hint);
