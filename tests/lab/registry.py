@@ -461,6 +461,7 @@ TESTS = [
     *script("faults/damaged_buffer.py", full("damaged_buffer", 15, megabytes=1200)),
     *script("faults/unfit_kernel.py", full("unfit_kernel", 5, megabytes=400)),
     *script("faults/identity.py", full("identity", 30)),
+    *script("faults/quick_restarts.py", full("quick_restarts", 25)),
     *script("faults/rescue_local.py",
             soak("rescue-local", "commits in an intent log are rescued, and 0.2.0 refuses that disk", words="b82d76bf", env="LAB_SMALL=yes")),
     *script("faults/rot.py", full("rot", 60, megabytes=1300)),

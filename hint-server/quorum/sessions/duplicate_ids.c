@@ -108,9 +108,22 @@ static void tell_leader(struct hint *h, const struct msg_hello *hello)
 	(void)h->env->send(h->env, &m);
 }
 
+/* A process that was restarted can meet its predecessor's connection, but only for a moment. A copy comes
+ * again and again. */
+static void note_process(struct duplicate *r, uint64_t boot, nsec_t now)
+{
+	if (r->boot == boot && now >= r->boot_since + LATE) {
+		r->insisted = now;
+	} else if (r->boot != boot && (!r->boot || now >= MAX(r->boot_since, r->insisted) + GAP)) {
+		r->boot = boot;
+		r->boot_since = now;
+	}
+}
+
 void hint_rival(struct hint *h, const struct msg_hello *hello)
 {
 	duplicates_add(h, hello->server, hello->identity, hello->addr);
+	note_process(find(h, hello->server, hello->identity), hello->boot, hint_now(h));
 	if (!h->leader->elected && hello->server == voter_leader(h->voter))
 		tell_leader(h, hello);
 }
@@ -321,7 +334,7 @@ void duplicates_warn(struct hint *h, struct cluster_status *status)
 	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
 		const struct duplicate *r = &h->sessions.duplicates[i];
 
-		if (r->server && !r->successor && hint_now(h) < r->at + TOLD_FOR &&
+		if (r->server && !r->successor && r->insisted && hint_now(h) < r->insisted + TOLD_FOR &&
 		    hint_owns(h, r->server, r->identity) && !has_other_server(h, r))
 			PROBLEM_ADD(status, DUPLICATE_DIRECTORY, .server = r->server, .name = r->addr,
 			            .other = address_of(h, r->server, &s));

@@ -41,6 +41,9 @@ struct duplicate {
 	server_id_t server;       /* the id it came with; 0: unused */
 	uint64_t identity;        /* of its directory */
 	nsec_t since, at;         /* when it first came, and when it was last seen */
+	uint64_t boot;            /* one of the processes that have greeted with this directory, */
+	nsec_t boot_since;        /* ... and when it first did */
+	nsec_t insisted;          /* when such a process last came again after a while; 0: never */
 	uint64_t nonce;           /* of the newest heartbeat of the real server */
 	unsigned beats;           /* heartbeats that came so much later that they prove that it is alive */
 	bool decided;
