@@ -95,7 +95,7 @@
 	X(DISK_BLANK, "disk-blank", ERROR, DATA, \
 	  "the disk of {server} has lost data", \
 	  "empty its directory or mount a new disk there, and run distcloud disk replace {id} on " \
-	  "its machine") \
+	  "its machine; keep the old files until the cluster is healthy") \
 	X(DISK_REPLACED, "disk-replaced", ERROR, DATA, \
 	  "{server} was started on a disk that has been replaced, and is refused", \
 	  "stop it, mount the disk that replaced that one, and start it; if that disk is lost, mount an " \
