@@ -62,6 +62,9 @@ bool truncate_in_inval(const struct file *f, const struct vol_req *req);
 /* Asks the catalog for the inode, and calls then() if it is there. */
 void inode_prefetch(struct file *f); /* for requests that are about to come */
 void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req));
+/* A lease has failed or ended. Passive stats that wait for one ask the leader again, since the next lease could
+ * fence a later writer (trap A9). */
+void passive_stats_ask_again(struct file *f);
 void close_submit(struct file *f, struct vol_req *req);
 void flush_submit(struct file *f, struct vol_req *req);
 void io_file_free(struct file *f);

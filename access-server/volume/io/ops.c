@@ -146,6 +146,13 @@ static void getattr_answered(struct file *f, struct vol_req *req)
 		file_complete_attr(f, req, 0);
 }
 
+void passive_stats_ask_again(struct file *f)
+{
+	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next)
+		if (req->op == VOL_GETATTR && rs(req)->step == STEP_LEASE && passive_stat_allowed(f, req))
+			rs(req)->step = STEP_ASKED_FREE;
+}
+
 bool getattr_try(struct file *f, struct vol_req *req)
 {
 	/* If a lease was taken for this call, its attributes are good enough. Otherwise others could take the

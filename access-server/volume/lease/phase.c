@@ -36,6 +36,8 @@ void lease_move(struct file *f, enum file_phase phase, enum lease_mode mode)
 	TRACE("volume.lease file epoch phase mode", f->ino, f->lease.epoch, phase, mode);
 	CHECK(is_legal(f->lease.phase, phase, mode));
 	read_ahead_end(f);
+	if (phase == PHASE_IDLE && mode == LEASE_NONE && (f->lease.phase != phase || f->lease.mode != mode))
+		passive_stats_ask_again(f);
 	f->lease.phase = phase;
 	f->lease.mode = mode;
 	file_keep(f);
