@@ -133,6 +133,7 @@ void scenario_votes_stall(struct cluster *c)
 
 	for (unsigned i = 0; i < ARRAY_LEN(spare); i++)
 		spare[i] = cluster_spare_id(c, i);
+	c->net.faults.fifo = true; /* as TCP does; reordered, hundreds of writes to one block take seconds */
 	stage_expect(c, stage_create(w.by[0], 1) == 0 && stage_create(w.by[1], 3) == 0, "create");
 	w.since[0] = w.since[1] = c->w.now;
 	move(c, votes_follower(c, first, 0), spare[0]);
