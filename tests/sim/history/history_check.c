@@ -67,7 +67,8 @@ static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint
 	s->index[i] = ++s->ops;
 }
 
-static bool concerns(const struct history *h, const struct scratch *s, uint32_t op, uint32_t file, uint32_t unit)
+static bool concerns(const struct history *h, const struct scratch *s, uint32_t op, uint32_t file,
+                     uint32_t unit)
 {
 	const struct hist_op *o = &h->op[op];
 	const uint32_t units = o->units - (op < s->whole_from ? o->past_end : 0);
