@@ -131,6 +131,13 @@ static bool is_half_copied(const struct cluster *c, uint64_t ino)
 	return false;
 }
 
+static bool has_no_name(struct cluster *c, uint32_t f)
+{
+	struct catalog_inode i;
+
+	return stage_leader(c) && (!stage_inode(c, f, &i) || i.fields.nlink == 0);
+}
+
 /* A deleted or unfinished file may return, also shorter. What it has has to be right, but its last copy may
  * have rotted. So may the only one that an unsynced write ever had. A clone's base may be pruned (trap S16). */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
@@ -138,12 +145,14 @@ static void check_returned(struct restorer *r, struct client *cl, uint32_t f, ui
 	const uint32_t units = (uint32_t)(size / r->c->hist.file[f].unit_bytes);
 	const bool lone = HAS(r, f, THIN) || r->c->hist.file[f].first ||
 	                  (some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f));
-	int rc = 0;
+	int opened = 0, rc = 0;
 
 	if (HAS(r, f, THIN) && is_half_copied(r->c, r->c->hist.file[f].ino))
 		return; /* that replica is all that is left, and the report says so */
+	if (units > 0 && (opened = stage_open(cl, f)) == -ESTALE && has_no_name(r->c, f))
+		return; /* a client has deleted it meanwhile */
 	if (units > 0 &&
-	    (stage_open(cl, f) != 0 || ((rc = stage_read(cl, f, 0, units)) != 0 && (rc != -EIO || !lone)) ||
+	    (opened != 0 || ((rc = stage_read(cl, f, 0, units)) != 0 && (rc != -EIO || !lone)) ||
 	     stage_close(cl, f) != 0))
 		world_fail(&r->c->w, "P12: file %u has returned, and reading it gives %d", f, cl->rc);
 	if (rc == -EIO && r->file[f].findings)
