@@ -64,7 +64,8 @@ def partition_beside(cluster, program):
     time.sleep(random.uniform(1, 3))
     while program.poll() is None:
         with cut_off(cluster, site):
-            wait_for("the session to expire", lambda: state_of(cluster, server) == "lapsed", 60, 0.5)
+            # A listing ends the session if the host has just made a file, and so holds the directory.
+            wait_for("the session to expire", lambda: state_of(cluster, server) in ("lapsed", "ended"), 60, 0.5)
             stats += sum(stat_all(cluster.mount(s)) for s in others)
         cluster.wait_healthy()
         time.sleep(random.uniform(1, 3))
