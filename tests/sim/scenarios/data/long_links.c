@@ -103,8 +103,8 @@ void scenario_long_link(struct cluster *c)
 	begin(c);
 	limit_links(c, l);
 	copy = load_start(stage_access(c, 1), &kind);
-	for (unsigned trips = 0; trips < RAMP_TRIPS_MAX && written_share(c, l, copy, 1) < 90;)
-		trips++;
+	for (unsigned trips = 0; trips < RAMP_TRIPS_MAX && written_share(c, l, copy, 4) < 90;)
+		trips += 4; /* a single round trip can have a burst of acknowledgements */
 	expect_share(c, l, written_share(c, l, copy, 8), 90, "a writer");
 	load_stop(copy);
 	if (2 * bytes_per_trip(l) > CAPACITY_PROMISED)
