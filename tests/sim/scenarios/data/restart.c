@@ -375,6 +375,7 @@ static void pause_at(struct cluster *c, nsec_t trip)
 	            c->longest_sync / NSEC_MSEC, STARTS_IN / NSEC_MSEC,
 	            (double)(c->longest_sync - STARTS_IN) / (double)trip);
 	stage_expect(c, c->longest_sync <= limit, "P10: the pause is 0.2 s and 16 round trips at most");
+	stage_distances(c, NSEC_MSEC); /* or reading all images back takes about as long as the end allows */
 	stage_end(c);
 }
 
