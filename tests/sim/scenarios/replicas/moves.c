@@ -355,24 +355,33 @@ static unsigned blocks_on(const struct node *core, uint64_t ino)
 	return n;
 }
 
-/* The holder restarts when it has copied a block for a drain, and the drain is called off. Only a file of many
- * blocks is copied before its move. */
+/* Drains the second core server of site 2, until `other` has got a block of the aged image. Only a file of many
+ * blocks is copied before its move. Returns how many it had before. */
+static unsigned drain_until_copied(struct client *a, const struct node *other, uint64_t *ino)
+{
+	struct cluster *c = a->c;
+	unsigned before;
+
+	stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "aged-0") == 0, "the image is there");
+	*ino = a->req.attr.ino;
+	stage_wait(c, NSEC_SEC);
+	before = blocks_on(other, *ino);
+	stage_drain(c, cluster_core_id(2, 1));
+	for (unsigned n = 0; n < 30000 && blocks_on(other, *ino) == before; n++)
+		stage_wait(c, NSEC_MSEC);
+	stage_expect(c, blocks_on(other, *ino) > before, "a block is copied");
+	return before;
+}
+
+/* The holder restarts when it has copied a block for a drain, and the drain is called off. */
 void scenario_a4_drain_cut(struct cluster *c)
 {
 	struct client *a = stage_start_at(c, 1);
 	struct aged *image = aged_new(a->n, 8u << 20);
 	const struct node *other = stage_core(c, 2, 0);
 	uint64_t ino;
-	unsigned before;
+	const unsigned before = drain_until_copied(a, other, &ino);
 
-	stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "aged-0") == 0, "the image is there");
-	ino = a->req.attr.ino;
-	stage_wait(c, NSEC_SEC);
-	before = blocks_on(other, ino);
-	stage_drain(c, cluster_core_id(2, 1));
-	for (unsigned n = 0; n < 30000 && blocks_on(other, ino) == before; n++)
-		stage_wait(c, NSEC_MSEC);
-	stage_expect(c, blocks_on(other, ino) > before, "a block is copied");
 	keeper_kill(a->n);
 	stage_expect(c, hint_drain(stage_need_leader(c)->hint, cluster_core_id(2, 1), DRAIN_UNDO) == STATUS_OK,
 	             "the drain is called off");
@@ -393,16 +402,8 @@ void scenario_a4_drain_deleted(struct cluster *c)
 	struct aged *image = aged_new(a->n, 8u << 20);
 	const struct node *other = stage_core(c, 2, 0);
 	uint64_t ino;
-	unsigned before;
+	const unsigned before = drain_until_copied(a, other, &ino);
 
-	stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "aged-0") == 0, "the image is there");
-	ino = a->req.attr.ino;
-	stage_wait(c, NSEC_SEC);
-	before = blocks_on(other, ino);
-	stage_drain(c, cluster_core_id(2, 1));
-	for (unsigned n = 0; n < 30000 && blocks_on(other, ino) == before; n++)
-		stage_wait(c, NSEC_MSEC);
-	stage_expect(c, blocks_on(other, ino) > before, "a block is copied");
 	stage_drop(c, MSG_TYPE_install_reply, other->id, 0);
 	stage_expect(c, stage_call(a, VOL_UNLINK, FILE_ROOT, "aged-0") == 0, "the image is deleted");
 	stage_lift(c);
