@@ -23,7 +23,7 @@ void levels_stamp(const struct levels *l, uint32_t self, struct msg *m)
 
 const char *level_version(unsigned level)
 {
-	static const char *const versions[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"};
+	static const char *const versions[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"};
 
 	static_assert(ARRAY_LEN(versions) == WIRE_LEVEL - WIRE_LEVEL_OLDEST + 1, "one for each level");
 	if (level > WIRE_LEVEL)

@@ -9,7 +9,8 @@
  *   26  0.2.0 (commit b82d76bf)
  *   27  0.3.0 (commit 0a1e1cad)
  *   28  0.4.0 (commit b19c7470)
- *   29  0.5.0
+ *   29  0.5.0 (commit 4932decb)
+ *   30  0.6.0
  *
  * Greetings keep the form of WIRE_LEVEL_OLDEST for ever. */
 #pragma once
@@ -17,7 +18,7 @@
 #include <stdint.h>
 
 #define WIRE_LEVEL_OLDEST 25
-#define WIRE_LEVEL 29
+#define WIRE_LEVEL 30
 
 /* The switches. Each names what holds from its level on. */
 
@@ -89,6 +90,8 @@
 #define LEVEL_PASSIVE_STAT 29   /* a stat on a mount ends no session, and recovers no file */
 #define LEVEL_CONSENT_KEPT 29   /* an accepted loss lasts until a recovery has used it: INO_ACCEPTING */
 #define LEVEL_DRAIN_UNDONE 29   /* undoing a drain ends the right to flush without that server */
+
+/* 0.6.0 */
 
 struct msg;
 

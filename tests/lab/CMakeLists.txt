@@ -11,7 +11,7 @@ target_link_libraries(page_size PRIVATE dc_flags)
 set_target_properties(page_size PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 # Today's servers as they would be if they knew only an earlier level, for tests that need no real release.
-# They lie in bin/previous-level and bin/oldest-level.
+# They lie in bin/previous-level, bin/28-level and bin/oldest-level.
 function(earlier_servers which level)
 	dc_release(dc_release_${which} OBJECT ${level}) # an object is linked before any library
 	foreach(program distcloud-core distcloud-hint distcloud-access)
@@ -23,6 +23,7 @@ function(earlier_servers which level)
 endfunction()
 if(NOT DC_SANITIZE)
 	earlier_servers(previous WIRE_LEVEL-1)
+	earlier_servers(28 28) # the last without large stores and data_directory
 	earlier_servers(oldest WIRE_LEVEL_OLDEST)
 endif()
 

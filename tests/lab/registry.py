@@ -187,7 +187,7 @@ TESTS = [
     *script("operations/listings.py", quick("listings", 30, "listings P5", megabytes=400), needs="nft"),
     *script("operations/inventory.py", quick("inventory", 20, "inventory")),
     *script("large/disk_grow.py",
-            quick("disk_grow", 20, "large", words="previous", megabytes=300),
+            quick("disk_grow", 20, "large", words="28", megabytes=300),
             full("disk_grow_b19c7470", 20, words="b19c7470", megabytes=300, release="b19c7470"), needs="loop mkfs.xfs"),
     *script("large/large_store.py", soak("large-store", "stores beyond 16 TiB", env="LAB_SMALL=yes"), needs="loop"),
     *script("operations/waits.py", full("waits", 25)),

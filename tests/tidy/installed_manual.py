@@ -14,7 +14,7 @@ import tempfile
 from guides import LINK, links, read
 from manual import INSTALLED, PAGE
 
-RELEASES = ("4a15d32", "8171c3a", "b82d76bf", "0a1e1cad", "b19c7470")
+RELEASES = ("4a15d32", "8171c3a", "b82d76bf", "0a1e1cad", "b19c7470", "4932decb")
 
 def git(root, *words):
     return subprocess.run(["git", "-C", root, *words], stdout=subprocess.PIPE, text=True, check=True).stdout

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Disks of 22 TiB. A server that joins at the previous level is told its limit, and check names the unused space until
+"""Disks of 22 TiB. A server that joins at level 28 is told its limit, and check names the unused space until
 disk grow. A later one uses all of it. check also warns of two replicas on one disk, and of too little memory.
 
 usage: large_disks.py BINDIR DIRECTORY
@@ -13,6 +13,7 @@ from lab.install import cities as world
 from lab.install.administering import CONFIG, NO
 from lab.install.bootstrapped import three
 from lab.install.cities import expect, tokens_in
+from lab.released.upgrading import NEW_LEVEL
 from cluster import wait_for
 
 CUT = "is on a file system of 22.0 TiB, but its core server stores at most 16.0 TiB so far, which leaves 6.0 TiB unused"
@@ -32,7 +33,7 @@ def test(cities):
                  "mkfs.xfs -qK -l size=64m /mnt/ram/disk; mount -o loop /mnt/ram/disk /srv/large")
     programs = os.path.dirname(first.run("command -v distcloud-core"))
     first.run(f"cp -a {programs} /run/new")
-    first.unpack(os.path.join(cities.bindir, "previous-level"), ".", programs)
+    first.unpack(os.path.join(cities.bindir, "28-level"), ".", programs)
     tokens = tokens_in(first.run("distcloud bootstrap --data /srv/large/a"))
     check_says(first, CUT, "distcloud disk grow core;")
     first.says("distcloud disk add --yes /srv/large/b", f"warning: /srv/large/b {CUT}")
@@ -45,7 +46,7 @@ def test(cities):
         first.stop(name)
         first.run(f"distcloud-{name.rstrip('2')} --config {CONFIG} --name {name} </dev/null >>/var/log/distcloud/{name}.log 2>&1 & "
                   f"echo $! >/run/distcloud/{name}.pid")
-    first.soon_says("distcloud upgrade --finish", "level 29")
+    first.soon_says("distcloud upgrade --finish", f"level {NEW_LEVEL}")
     first.healthy(7)
     check_says(second, CUT)
     for rotational in (1, 0):

@@ -145,7 +145,7 @@ def disks_go_missing(host):
 def level_is_too_low(cities):
     host = cities.installed("old", "198.51.100.10")
     other = cities.installed("new", "198.51.100.11")
-    host.unpack(os.path.join(cities.bindir, "previous-level"), ".", os.path.dirname(host.run("command -v distcloud-core")))
+    host.unpack(os.path.join(cities.bindir, "28-level"), ".", os.path.dirname(host.run("command -v distcloud-core")))
     token = tokens_in(host.run("distcloud bootstrap"))[0]
     for machine in (host, other):
         mount_disks(machine, "ssd", "hdd1")
@@ -214,7 +214,7 @@ def give_places(host, directory, data):
 
 def edited_too_early(cities):
     host = cities.installed("old", "198.51.100.10")
-    host.unpack(os.path.join(cities.bindir, "previous-level"), "distcloud-hint", os.path.dirname(host.run("command -v distcloud-hint")))
+    host.unpack(os.path.join(cities.bindir, "28-level"), "distcloud-hint", os.path.dirname(host.run("command -v distcloud-hint")))
     mount_disks(host, "ssd", "hdd1")
     host.run("distcloud bootstrap --data /srv/hdd1")
     host.stop("core")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Core servers of the previous release on disks beyond 16 TiB: `upgrade --finish` changes no capacity, `disk grow`
+"""Core servers at level 28 on disks beyond 16 TiB: `upgrade --finish` changes no capacity, `disk grow`
 does, and a new server needs no command. A real release then refuses the store.
 
-usage: disk_grow.py BINDIR DIRECTORY previous|b19c7470
+usage: disk_grow.py BINDIR DIRECTORY 28|b19c7470
 """
 
 import json

@@ -1,6 +1,6 @@
 """Upgrades a cluster server by server under load, and takes it back.
 
-The third argument of the test names the old programs: a release's commit, previous or oldest."""
+The third argument of the test names the old programs: a release's commit, or one of STAND_INS."""
 
 import filecmp
 import json
@@ -17,10 +17,10 @@ from pauses import Pauses
 
 COMMIT_MAX = 0.5
 SKIPPED = 77
-NEW_LEVEL, NEW_VERSION = 29, "0.5.0"
+NEW_LEVEL, NEW_VERSION = 30, "0.6.0"
 LEVEL_REPORTS, LEVEL_SNAPSHOTS, LEVEL_TRASH = 26, 27, 28
-STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
-RELEASES = {"b19c7470": 28, "0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
+STAND_INS = {"previous": NEW_LEVEL - 1, "28": 28, "oldest": 25}      # today's code at these levels
+RELEASES = {"4932decb": 29, "b19c7470": 28, "0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
 OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
 OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
 RELEASE = OLD if OLD in RELEASES else None

@@ -73,7 +73,8 @@ static unsigned next_release(const struct node *n)
 	const struct shape *s = &n->c->shape;
 	const unsigned next = MIN(n->installed + 1u, (unsigned)WIRE_LEVEL);
 
-	if (s->seed % 4 != 3 || (next == 28 && s->mixed && s->seed < SEED_OF_LEVEL_28))
+	if (s->seed % 4 != 3 || (next == 28 && s->mixed && s->seed < SEED_OF_LEVEL_28) ||
+	    (next == 29 && s->mixed && s->seed < SEED_OF_LEVEL_29))
 		return WIRE_LEVEL;
 	return next;
 }

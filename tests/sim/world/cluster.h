@@ -111,13 +111,25 @@ struct shape {
 };
 
 #define SEED_OF_LEVEL_28 1000500000 /* the kept seeds below it are runs without programs of level 28 */
+#define SEED_OF_LEVEL_29 1000700000 /* ... and of level 29 */
 
-/* A seed's `earlier`. No kept seed below that bound is 3 modulo 5. */
+/* The closed level at which a seed's servers begin, with `previous`. Each kept seed stays at the level where it
+ * failed: below the first bound, none that begins so is 3 modulo 5. */
+static inline unsigned shape_draw_level(uint64_t seed)
+{
+	const unsigned older = seed % 3 == 2 ? 26 : 27;
+
+	if (seed < SEED_OF_LEVEL_28)
+		return seed % 5 != 3 ? older : seed / 10 % 2 ? 28 : 29;
+	if (seed % 5 == 2 || seed % 5 == 4)
+		return older;
+	return seed < SEED_OF_LEVEL_29 || seed % 5 == 1 ? 28 : 29;
+}
+
+/* A seed's `earlier`. */
 static inline uint8_t shape_draw_earlier(uint64_t seed)
 {
-	if (seed % 5 == 3 || (seed >= SEED_OF_LEVEL_28 && seed % 5 < 2))
-		return 0;
-	return seed % 3 == 2 ? 2 : 1;
+	return (uint8_t)(WIRE_LEVEL - 1 - shape_draw_level(seed));
 }
 
 /* With `previous`, the servers begin with the last release that lacks that level. */

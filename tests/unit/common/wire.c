@@ -280,7 +280,8 @@ static uint64_t layout_hash(int level)
 Test(wire, a_released_level_keeps_its_layout)
 {
 	static const uint64_t released[] = {UINT64_C(0xbde517c17b50a9b2), UINT64_C(0xb51c19e41690f901),
-	                                    UINT64_C(0xcf366fc3beb713ab), UINT64_C(0x08dba9d5bd9285f9)};
+	                                    UINT64_C(0xcf366fc3beb713ab), UINT64_C(0x08dba9d5bd9285f9),
+	                                    UINT64_C(0xd5b62647ba80d84e)};
 
 	static_assert(ARRAY_LEN(released) == WIRE_LEVEL - WIRE_LEVEL_OLDEST, "one for each closed level");
 	for (int level = WIRE_LEVEL_OLDEST; level < WIRE_LEVEL; level++)
