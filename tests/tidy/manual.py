@@ -16,7 +16,8 @@ from guides import LINK, read
 INDEX = "docs/README.md"
 PARTS = ("tutorial", "how-to", "reference", "internals")
 CELL_WORDS = 20
-MANUAL_WORDS = 78000    # as wc counts them
+MANUAL_WORDS = 73000    # as wc counts them
+UNCOUNTED = "docs/internals/traps.md"   # it has to grow with each fault that is found
 PAGE = re.compile(r"(?<![\w/.*{}-])[\w/.-]*\w\.md\b")
 INSTALLED = "/usr/share/doc/distcloud/"
 WRITE_REPORTS = ("bench/distance",)     # in Markdown, which are no pages
@@ -72,9 +73,10 @@ def main():
             found += missing_pages(path, text, files)
         if path.endswith(".md") and (path.startswith("docs/") or path == "README.md"):
             found += long_cells(path, text)
-    words = sum(len(text.split()) for path, text in texts.items() if path.startswith("docs/") and path.endswith(".md"))
+    words = sum(len(text.split()) for path, text in texts.items()
+                if path.startswith("docs/") and path.endswith(".md") and path != UNCOUNTED)
     if words > MANUAL_WORDS:
-        found.append(f"docs/ has {words} words, of at most {MANUAL_WORDS}: leave out what nobody looks up")
+        found.append(f"docs/ has {words} words without {UNCOUNTED}, of at most {MANUAL_WORDS}: leave out what nobody looks up")
     print("\n".join(found) or f"{sum(path.startswith('docs/') for path in texts)} files, {words} words")
     return 1 if found else 0
 
