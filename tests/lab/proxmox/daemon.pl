@@ -5,6 +5,7 @@
 
 use v5.36;
 
+use B ();
 use JSON::PP;
 use POSIX ();
 
@@ -32,9 +33,17 @@ sub perform ($name, @arguments) {
     return PVE::Storage->can($name)->(PVE::Storage::config(), @arguments);
 }
 
+# Proxmox VE decodes its parameters, so even a string of ASCII has Perl's UTF-8 flag. Numbers stay numbers.
+sub decoded ($value) {
+    return [map { decoded($_) } @$value] if ref($value) eq 'ARRAY';
+    return { map { decoded($_) } %$value } if ref($value) eq 'HASH';
+    utf8::upgrade($value) if !ref($value) && B::svref_2object(\$value)->FLAGS & B::SVf_POK;
+    return $value;
+}
+
 sub next_call () {
     my $line = <STDIN> // return;
-    return decode_json(($line =~ /(.*)/)[0]);    # the API untaints its parameters, too
+    return decoded(decode_json(($line =~ /(.*)/)[0]));    # the API untaints its parameters, too
 }
 
 sub answer ($call) {

@@ -278,3 +278,22 @@ def odd_names(lab):
     for volid in base, clone:
         node("vdisk_free", volid)
     nothing_is_left(node, "dc", 240, 241)
+
+
+def wide_names(lab):
+    """Proxmox VE passes a name as characters, and a listing has it as bytes. The last byte of à is a space in Latin-1."""
+    node = lab.east1
+    volid, content = new_disk(node, "dc", 242, "vm-242-広島-à.raw")
+    expect(any(v["volid"].startswith("dc:242/") for v in node.patiently("volume_list", "dc")), "it is not listed")
+    node("volume_snapshot", volid, "one")
+    base = node("vdisk_create_base", volid)
+    content.check(node.file(base, "one"))
+    overlay = node("vdisk_alloc", "dc", 243, "qcow2", None, 4 << 10)
+    run(["qemu-img", "rebase", "-u", "-F", "raw", "-b", "../" + base.removeprefix("dc:"), node.file(overlay)])
+    node("activate_volumes", [overlay])
+    note = os.getxattr(node.file(overlay), "user.distcloud.image")
+    expect(note == f"{4 * MIB} ../242/base-242-広島-à.raw".encode(), f"the overlay's note is {note}")
+    node.refuses("linked clones|has the template as its backing file", "vdisk_free", base)
+    for volid in overlay, base:
+        node("vdisk_free", volid)
+    nothing_is_left(node, "dc", 242, 243)

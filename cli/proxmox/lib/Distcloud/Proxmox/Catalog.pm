@@ -16,7 +16,7 @@ use Fcntl qw(O_DIRECTORY O_RDONLY S_ISLNK);
 use File::Basename qw(basename dirname);
 use POSIX ();
 
-use Distcloud::Proxmox::System qw(names_in trusted);
+use Distcloud::Proxmox::System qw(as_bytes names_in trusted);
 
 # From common/wire/ioctls.h and last_known.h.
 my $IOCTL_LAST_KNOWN = 0xfff8_dc44;
@@ -33,7 +33,7 @@ sub _ask ($directory, $name, $depth) {
         return $!{ENOENT} || $!{ENOTDIR} ? {} : die "cannot open $directory: $!\n";
     }
     while ($more) {
-        my $call = pack('a32 L x12 Z1024 Z256 x15048', $cursor, $depth, $name, $NOTE);
+        my $call = pack('a32 L x12 Z1024 Z256 x15048', $cursor, $depth, as_bytes($name), $NOTE);
         if (!ioctl($handle, $IOCTL_LAST_KNOWN, $call)) {
             return {} if $!{ENOENT} || $!{ESTALE};
             return if $!{ENOTTY} || $!{ENOSYS};

@@ -10,7 +10,7 @@ use File::Path qw(make_path);
 use IO::Handle;
 use Time::HiRes ();
 
-use Distcloud::Proxmox::System qw(names_in sync_directory trusted);
+use Distcloud::Proxmox::System qw(as_bytes names_in sync_directory trusted);
 
 my $F_OFD_GETLK = 36;
 my $FLOCK = 's s x4 q q i x4';
@@ -28,7 +28,7 @@ my ($REFUSED_LEVEL, $REFUSED_OPEN) = (1, 15);
 my $UPGRADE = 'the upgrade of distcloud is not finished; see distcloud upgrade';
 
 sub is_name ($name) {
-    return $name =~ /\A\S+[.](?:raw|qcow2|vmdk|subvol)\z/;
+    return $name =~ /\A\S+[.](?:raw|qcow2|vmdk|subvol)\z/a;
 }
 
 # The disks in a directory, by name.
@@ -51,7 +51,8 @@ sub all_snapshots ($directory) {
 }
 
 sub snapshots ($disk) {
-    return grep { basename($_) eq basename($disk) } all_snapshots(dirname($disk));
+    my $path = as_bytes($disk);
+    return grep { basename($_) eq basename($path) } all_snapshots(dirname($path));
 }
 
 # What an interrupted rollback leaves: the disk under another name, and perhaps a snapshot of its own.

@@ -15,7 +15,7 @@ use List::Util qw(any);
 use Distcloud::Proxmox::Catalog;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Guard;
-use Distcloud::Proxmox::System qw(names_in qemu_img);
+use Distcloud::Proxmox::System qw(as_bytes names_in qemu_img);
 
 sub _format ($path) {
     return $path =~ s/\A.*[.]//sr;
@@ -28,7 +28,8 @@ sub _has_header ($path) {
 sub _read_note ($path) {
     return ((stat($path))[7] // die "$!\n") . ' ' if !_has_header($path);
     my $info = qemu_img('info', '--force-share', '--output=json', '-f', _format($path), $path);
-    return "$info->{'virtual-size'} " . ($info->{'backing-filename'} // '');
+    utf8::encode(my $parent = $info->{'backing-filename'} // '');    # QEMU's JSON has characters
+    return "$info->{'virtual-size'} $parent";
 }
 
 sub _warn ($what) {
@@ -39,7 +40,7 @@ sub _warn ($what) {
 # After a change of the disk. $size: what a running guest is about to give it.
 sub remember ($path, $size = undef) {
     return if $path !~ /[.](?:raw|qcow2|vmdk)\z/;
-    my $store = sub { Distcloud::Proxmox::Catalog::set_note($path, _read_note($path) =~ s{\A(\d+)}{$size // $1}er) };
+    my $store = sub { Distcloud::Proxmox::Catalog::set_note($path, _read_note($path) =~ s{\A(\d+)}{as_bytes($size // $1)}er) };
     return eval { $store->(); 1 } || _warn("lists may show an old size for $path");
 }
 
@@ -112,7 +113,7 @@ sub _check_unused ($disks_in, $images, $vmid, $name) {
 
 # Dies if that image in this guest's directory is the backing file of another guest's, or if a parent is not known.
 sub check_unused ($images, $vmid, $name) {
-    return _check_unused(\&disks, $images, $vmid, $name);
+    return _check_unused(\&disks, $images, $vmid, as_bytes($name));
 }
 
 # The same for all images in the directory, and without relying on what was last known.

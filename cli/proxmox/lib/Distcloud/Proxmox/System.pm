@@ -12,8 +12,8 @@ use IO::Handle;
 use JSON::PP;
 use POSIX ();
 
-our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in on_mount project_of qemu_img read_file
-    run_program space sync_directory sync_file trusted write_file);
+our @EXPORT_OK = qw(as_bytes distcloud distcloud_report json mount_of mounts names_in on_mount project_of qemu_img
+    read_file run_program space sync_directory sync_file trusted write_file);
 
 sub json () {
     return JSON::PP->new->canonical->pretty->latin1;    # bytes stay as they are
@@ -22,6 +22,13 @@ sub json () {
 # For what only root can have written. Names that others may have chosen are matched against a pattern instead.
 sub trusted ($text) {
     return ($text =~ /\A(.*)\z/s)[0];
+}
+
+# The bytes that the kernel gets for a name. Proxmox VE decodes its parameters, so they have Perl's UTF-8 flag, even in
+# ASCII. The flag spreads to any buffer that they are packed into, and a name with it differs from the same in a listing.
+sub as_bytes ($text) {
+    utf8::encode($text) if utf8::is_utf8($text);
+    return $text;
 }
 
 # Returns undef if there is no such file.
