@@ -16,10 +16,12 @@ RECORDS = "mMnvsridcxytlhkoueabfgj"       # the first letters of keys: hint-serv
 LEVEL_RECORDS = "GZzJTqQPNKWXY"           # ... in releases that have levels; votes and restores write V, R and D
 SNAPSHOT_RECORDS = "SLHBpUwF"             # ... from 0.3.0 on
 TRASH_RECORDS = "ACEIO129"                # ... from 0.4.0 on
+CLASS_RECORDS = "34"                      # ... from 0.5.0 on
 AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no log leads to
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved
     new_file_homed new_file_set release stale_run map_site map_server listed_inode raft_entry raft_append_entries
     raft_append_entries_result raft_request_vote raft_request_vote_result raft_timeout_now""".split()
+CLASS_FORMATS = "map_four_copies map_step map_server_class map_rule_class page_sums_only".split()     # from 0.5.0 on
 NOT_SIMULATED = {"0a1e1cad": ["new_file_homed"]}     # that release lacks the scenario p3-homed; earlier ones have the format
 EMPTY = ("0", "0.0", "[0]")
 
@@ -79,7 +81,7 @@ def gaps_in_log(steps):
     if refusals < REFUSALS_MIN:
         yield f"only {refusals} kinds of refusals"
     wanted = RECORDS + LEVEL_RECORDS * ("op_level" in names.values()) + SNAPSHOT_RECORDS * ("op_snapshot" in names.values())
-    wanted += TRASH_RECORDS * ("op_discard" in names.values())
+    wanted += TRASH_RECORDS * ("op_discard" in names.values()) + CLASS_RECORDS * ("op_disk_class" in names.values())
     yield from (f"no record '{letter}'" for letter in wanted if letter not in written)
 
 
@@ -87,7 +89,8 @@ def gaps_in_frames(steps, excused):
     frames = {step.results[1].split()[0] for step in steps if step.line.startswith("frame ") and step.results[1:]}
     inside = {result.split()[0] for step in steps for result in step.results}
     yield from (f"no frame {name}" for name in type_names(steps[0]).values() if name not in frames)
-    yield from (f"no {name}" for name in INNER_FORMATS if name not in inside and name not in excused)
+    wanted = INNER_FORMATS + CLASS_FORMATS * ("op_disk_class" in type_names(steps[0]).values())
+    yield from (f"no {name}" for name in wanted if name not in inside and name not in excused)
 
 
 def main(program, path):

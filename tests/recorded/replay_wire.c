@@ -68,6 +68,31 @@ void replay_stale(struct span bytes)
 	stale_fini(&s);
 }
 
+/* A map of an earlier level has nothing of this, and so gets no further line. */
+static void print_copies_and_classes(const struct map *m)
+{
+#ifdef LEVEL_DISK_CLASSES
+	if (m->four_copies)
+		puts("\tmap_four_copies");
+	if (m->step.site || m->step.done)
+		printf("\tmap_step site=%u done=%u\n", m->step.site, m->step.done);
+	for (const struct map_server *s = m->server; s < m->server + m->servers; s++) {
+		if (s->class.name[0])
+			printf("\tmap_server_class id=%u class=%s\n", s->id, s->class.name);
+	}
+	for (unsigned i = 0; i < m->rules; i++) {
+		const struct map_rule *r = &m->rule[i];
+
+		if (r->class.name[0] || r->former.name[0])
+			printf("\tmap_rule_class project=%u class=%s former=%s\n", r->project,
+			       r->class.name[0] ? r->class.name : "0",
+			       r->former.name[0] ? r->former.name : "0");
+	}
+#else
+	(void)m;
+#endif
+}
+
 void replay_map(struct span bytes)
 {
 	char text[PREFIX_TEXT_MAX];
@@ -93,6 +118,7 @@ void replay_map(struct span bytes)
 		hex_put(stdout, s->addr, strlen(s->addr));
 		putchar('\n');
 	}
+	print_copies_and_classes(m);
 	again = mem_new(map_encoded_bytes(m));
 	map_encode(m, again);
 	print_again("map", bytes, again, map_encoded_bytes(m));
@@ -278,6 +304,10 @@ void replay_frame(struct span head, struct span payload)
 
 		printf("\theader src=%u dst=%u id=%" PRIu64 "\n", m.src, m.dst, m.id);
 		print_message(&m);
+#ifdef LEVEL_PAGE_SUMS
+		if (m.page_sums_only)
+			puts("\tpage_sums_only");
+#endif
 		print_again("frame", head, again.p, again.len);
 		mem_free((void *)again.p);
 	}
