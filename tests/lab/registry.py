@@ -106,8 +106,11 @@ TESTS = [
             *(full(f"released_{kept}", 15, words=kept, megabytes=300)
               for kept in ("4a15d32-stopped", "4a15d32-killed", "9ff12d6-killed", "8171c3a-stopped", "8171c3a-killed",
                            "b82d76bf-stopped", "b82d76bf-killed", "0a1e1cad-stopped", "0a1e1cad-killed")),
-            full("released_b19c7470-stopped", 25, words="b19c7470-stopped", megabytes=300),
-            quick("released_b19c7470-killed", 25, "upgrade", words="b19c7470-killed", megabytes=300)),
+            *(full(f"released_{kept}", 25, words=kept, megabytes=300)
+              for kept in ("b19c7470-stopped", "b19c7470-killed", "4932decb-stopped")),
+            quick("released_4932decb-killed", 25, "upgrade", words="4932decb-killed", megabytes=300)),
+    *script("released/released_rooms.py",
+            *(full(f"released_{kept}", 30, words=kept, megabytes=500) for kept in ("4932decb-rooms-stopped", "4932decb-rooms-killed"))),
     *script("released/upgrade_unfinished.py",
             full("upgrade_unfinished", 30, words=f"{PREVIOUS} 0a1e1cad", env="TIMED=0", megabytes=400, release=PREVIOUS),
             soak("upgrade-unfinished", "the directories of 0.2.0, which 0.3.0 serves, are upgraded under load",
@@ -127,7 +130,8 @@ TESTS = [
             full("rescue_released", 4, words="8171c3a", megabytes=200),
             full("rescue_released_b82d76bf", 4, words="b82d76bf", megabytes=200),
             full("rescue_released_0a1e1cad", 4, words="0a1e1cad", megabytes=200),
-            full("rescue_released_b19c7470", 4, words="b19c7470", megabytes=200)),
+            full("rescue_released_b19c7470", 4, words="b19c7470", megabytes=200),
+            full("rescue_released_4932decb", 4, words="4932decb", megabytes=200)),
     # The real programs of releases are built once, from the repository's history.
     *script("released/build",
             without_servers(f"build_{PREVIOUS}", "", words=PREVIOUS, builds=PREVIOUS, seconds=90)),

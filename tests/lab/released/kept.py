@@ -7,7 +7,7 @@ import os
 from lab import folders
 from lab.posix.posix_acls import ACCESS, DEFAULT
 from lab.posix.posix_calls import expect, read, write
-from lab.released.released_dump import WHOLE_MAX
+from lab.released.released_dump import WHOLE_MAX, dump
 from lab.released.released_upkeep import JOBS
 from cluster import Cluster, run
 
@@ -18,6 +18,7 @@ CAPABILITY = "security.capability"
 PROJECT = "geo"           # in the directories of 0.2.0 and later
 PROJECT_SETTINGS = [("--quota", "quota_bytes", 5 << 40), ("--files", "files_max", 100_000), ("--iops", "iops", 200_000),
                     ("--rate", "rate", 2 << 30)]
+STAT_RECOVERS = ("4a15d32", "9ff12d6", "8171c3a", "b82d76bf", "0a1e1cad", "b19c7470")     # the commits before level 29
 
 
 def kept_cluster(bindir, root):
@@ -50,8 +51,14 @@ def unpack(cluster, path):
 
 
 def kept_dump(cluster):
-    """After unpack(): what released_dump.dump() of a mount has to give."""
+    """After unpack(): what dump_as_kept() of a mount has to give."""
     return json.loads(read(f"{cluster.root}/{DUMP}"))
+
+
+def dump_as_kept(name, mount):
+    """From level 29 on a stat recovers no file. The blocks that it counts for a dead writer's file then depend on whether a
+    repair has come first, until the file is opened."""
+    return dump(mount, late_blocks=not name.startswith(STAT_RECOVERS))
 
 
 def check_variety(tree):

@@ -16,7 +16,8 @@ from lab.operations.repairs import wait_repaired
 from lab.posix.posix_acls import ACCESS, DEFAULT
 from lab.posix.posix_calls import Opened, expect, read, write
 from lab.released import released_upkeep
-from lab.released.kept import CAPABILITY, PROJECT, PROJECT_SETTINGS, archive, check_variety, kept_cluster, kept_dump, unpack
+from lab.released.kept import (CAPABILITY, PROJECT, PROJECT_SETTINGS, archive, check_variety, dump_as_kept, kept_cluster,
+                               kept_dump, unpack)
 from lab.released.released_dump import compare, digest, dump, extents, path_of
 from lab.released.released_images import TOP, Found, with_holes_of_clones
 from cluster import Failure, main_guard, run, wait_for
@@ -82,8 +83,13 @@ def check_running(cluster):
         raise Failure("ended by themselves: " + "\n".join(crashed))
 
 
-def finish(cluster, before, after):
-    tree = dump(before, visitors=())
+def finish(cluster, access, after):
+    """The access server is restarted, since it may have cached the extents that a snapshot had during the resync."""
+    wait_repaired(cluster)
+    access.stop()
+    access.start()
+    cluster.wait_mounted()
+    tree = dump(access.mount, visitors=())
     expect("whether the level rises", json.loads(cluster.distcloud("--json", "upgrade", "--finish"))["changed"], True)
     cluster.wait_healthy()
     check_running(cluster)
@@ -118,7 +124,7 @@ def test(cluster):
     cluster.wait_mounted()
     first, second, third = (cluster.mount(site) for site in cluster.sites)
     wait_for("all core servers to take part in recoveries", lambda: all(map(serves, cluster.of("core"))))
-    found = dump(third)
+    found = dump_as_kept(sys.argv[3], third)
     seek_again(cluster, found, tree, first)
     upkeep = f"./{released_upkeep.TOP}" in tree and released_upkeep.Continued(cluster)
     compare("after the upgrade", found, tree if upkeep else with_holes_of_clones(tree, found, third))
@@ -132,7 +138,7 @@ def test(cluster):
     if upkeep:
         upkeep.as_left()
     cluster.wait_healthy()
-    finish(cluster, third, second)
+    finish(cluster, cluster.of("access")[2], second)
     if images:
         images.write_on()
     if upkeep:

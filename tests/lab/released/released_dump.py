@@ -116,8 +116,9 @@ def rights_of(uid, groups, tree):
     return json.loads(said)
 
 
-def dump(mount, visitors=VISITORS, whole_max=WHOLE_MAX):
-    """Metadata first: reading or opening a file may make the servers store its inode anew, and so hide a fault."""
+def dump(mount, visitors=VISITORS, whole_max=WHOLE_MAX, late_blocks=False):
+    """Metadata first: reading or opening a file may make the servers store its inode anew, and so hide a fault.
+    late_blocks: but a file's number of blocks is taken after it was read."""
     tree, before = {}, os.open(".", os.O_PATH)
     os.chdir(mount)
     try:
@@ -129,6 +130,8 @@ def dump(mount, visitors=VISITORS, whole_max=WHOLE_MAX):
             if entry["mode"][0] == "-":
                 with open(path_of(key), "rb") as f:
                     entry.update(extents=extents(f.fileno()), content=content(f.fileno(), whole_max))
+                    if late_blocks:
+                        entry["blocks"] = os.fstat(f.fileno()).st_blocks
     finally:
         os.fchdir(before)
         os.close(before)

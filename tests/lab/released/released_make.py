@@ -2,6 +2,7 @@
 """Has a release write a random tree, and keeps its servers' directories for released.py.
 
 usage: released_make.py COMMIT stopped|killed DIRECTORY [SEED]     # writes released/COMMIT-HOW.tar.xz
+       released_make.py COMMIT rooms-stopped|rooms-killed DIRECTORY [SEED]     # for released_rooms.py, from 0.5.0 on
 
 The release is built from the repository's history. The dump that is kept with the directories is what the same
 release shows on a copy of them. A release that has projects also writes a smaller tree into one, and its servers keep
@@ -22,8 +23,9 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.faults.rescuing import wait_for_images
 from lab.posix.posix_calls import Opened, expect, read
 from lab.released.kept import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, archive, check_variety, configurations,
-                               kept_cluster, replace, unpack)
-from lab.released.released_dump import compare, content, dump
+                               dump_as_kept, kept_cluster, replace, unpack)
+from lab.released.kept_rooms import Rooms, machine, rooms_cluster
+from lab.released.released_dump import compare, content
 from lab.released.released_images import EXPORTS, ONLY_LOGGED, Written
 from lab.released.released_tree import Tree
 from lab.released.released_upkeep import MACHINE, Prepared
@@ -106,11 +108,44 @@ def write(cluster, twins):
     for fd in tree.open + ([images.fd] if images and images.fd else []):
         with contextlib.suppress(OSError):     # its mount is dead
             os.close(fd)
+    return safe_contents(twins, tree.unsynced), images
+
+
+def write_rooms(cluster, twins):
+    """As write(), but all files are synced. The last machine is down before a kill, which leaves its replicas stale."""
+    rooms = Rooms(cluster)
+    os.makedirs(twins)
+    trees = [Tree(f"{SEED} {top}", [f"{cluster.mount(site)}/{top}" for site in cluster.sites], twins) for top in ("guest", "archive")]
+    for tree in trees:
+        tree.begin()
+        tree.burst()
+    for place, _, names in os.walk(os.fsencode(cluster.mount(cluster.sites[0]))):
+        for path in filter(os.path.isfile, (os.path.join(place, name) for name in names)):
+            with Opened(path, os.O_RDONLY) as fd:
+                os.fsync(fd)
+    cluster.wait_healthy()
+    lagging = machine(cluster, cluster.sites[1], 2) if HOW == "rooms-killed" else []
+    for core in lagging:
+        core.kill()
+    rooms.go_on()
+    if not lagging:
+        cluster.wait_healthy()
+        for server in cluster.of("access"):
+            server.stop()
+    wait_for_images(cluster, [core for core in cluster.of("core") if core.running()])
+    if lagging:
+        cluster.kill_all()
+    elif cluster.stop(60):
+        raise Failure("some servers did not stop")
+    return safe_contents(twins, set()), rooms
+
+
+def safe_contents(twins, unsynced):
     safe = {}
-    for ino in set(map(int, os.listdir(twins))) - tree.unsynced:
+    for ino in set(map(int, os.listdir(twins))) - unsynced:
         with Opened(f"{twins}/{ino}", os.O_RDONLY) as fd:
             safe[ino] = content(fd)
-    return safe, images
+    return safe
 
 
 def pack(cluster, path):
@@ -120,6 +155,7 @@ def pack(cluster, path):
         for name in {"data", "journal", "votes.log"}.intersection(names):
             run(["fallocate", "--dig-holes", os.path.join(place, name)])     # zeros that were written
     paths = [path for path in configurations(cluster) if path.endswith(".conf")] + [s.directory for s in cluster.servers]
+    paths += [s.options["data_directory"] for s in cluster.servers if "data_directory" in s.options]
     paths += [path for name in (EXPORTS, MACHINE) for path in glob.glob(f"{cluster.root}/{name}")]
     run(["tar", "--create", "--sparse", "--exclude=lock.mdb", "--sort=name", "--numeric-owner", "--file", path,
          "--directory", cluster.root, *(os.path.relpath(p, cluster.root) for p in paths)])
@@ -132,7 +168,7 @@ def shown_by_copy(cluster, path, site, absent=(), images=None):
         if server not in absent:
             server.start()
     cluster.wait_mounted(sites=[site])
-    tree = dump(cluster.mount(site))
+    tree = dump_as_kept(COMMIT, cluster.mount(site))
     if images:
         images.check()
     cluster.kill_all()
@@ -147,12 +183,13 @@ def check_written(tree, safe):
 
 def make(cluster):
     plain = cluster.root + ".tar"
-    safe, images = write(cluster, f"{cluster.root}/twins")
+    safe, images = (write_rooms if ROOMS else write)(cluster, f"{cluster.root}/twins")
     pack(cluster, plain)
     if images and HOW == "killed":
         expect("copies of the intent log's last commit", read(plain).count(ONLY_LOGGED), 1)
     tree = shown_by_copy(cluster, plain, cluster.sites[0], images=images)
-    check_variety(tree)     # if it fails, give another seed
+    if not ROOMS:
+        check_variety(tree)     # if it fails, give another seed
     check_written(tree, safe)
     hints, cores = cluster.of("hint"), cluster.of("core")
     for site, absent in zip(cluster.sites, ([hints[0]], [hints[1]], [hints[2], cores[2]])):
@@ -166,9 +203,10 @@ def make(cluster):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (4, 5) or sys.argv[2] not in ("stopped", "killed"):
+    if len(sys.argv) not in (4, 5) or sys.argv[2] not in ("stopped", "killed", "rooms-stopped", "rooms-killed"):
         sys.exit(__doc__)
     COMMIT, HOW = sys.argv[1:3]
+    ROOMS = HOW.startswith("rooms-")
     SEED = sys.argv[4] if len(sys.argv) == 5 else f"{COMMIT}-{HOW}"
     BUILT = subprocess.run([f"{KEPT}/build", COMMIT], stdout=subprocess.PIPE, text=True)
-    sys.exit(BUILT.returncode or main_guard(make, kept_cluster(BUILT.stdout.strip(), sys.argv[3])))
+    sys.exit(BUILT.returncode or main_guard(make, (rooms_cluster if ROOMS else kept_cluster)(BUILT.stdout.strip(), sys.argv[3])))

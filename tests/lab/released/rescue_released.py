@@ -16,7 +16,7 @@ from lab.released.released_dump import content
 from lab.released.released_images import TOP
 from cluster import clear, main_guard, run, wait_for
 
-IMAGED_AT_STOP = ("b19c7470",)     # its core servers have an image of the last catalog, so their disks leave no doubt
+IMAGED_AT_STOP = ("b19c7470", "4932decb")     # their core servers have an image of the last catalog, so the disks leave no doubt
 
 
 def after_stop(cluster):
