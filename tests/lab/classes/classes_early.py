@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Classes are refused until the upgrade is finished, by the previous release's leader and by today's. The upgrade moves
-nothing, and afterwards that release's files change their class.
+"""Classes are refused until the upgrade from 0.4.0 is finished, by that release's leader and by today's. The upgrade
+moves nothing, and afterwards that release's files change their class.
 
 usage: classes_early.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
 """

@@ -17,6 +17,7 @@ from drill.guard import expect, step
 
 NEW_CHAIN = ("--full-every", "0s")
 BOTH = ("old", "new")
+KNOW_DAMAGE = ("new",) if upgrading.RELEASE == "b19c7470" else BOTH     # 0.4.0 ignores its records
 
 
 class Job:
@@ -49,7 +50,7 @@ class Job:
     def is_read_by_both(self, sound, damaged=()):
         for which in BOTH:
             cluster = self.by(which)
-            listed = runs(cluster, self.target, "web", well=int(bool(damaged) and which == "new"))
+            listed = runs(cluster, self.target, "web", well=int(bool(damaged) and which in KNOW_DAMAGE))
             expect(f"the {which} release lists {listed}", listed == sorted([*sound, *damaged]))
             verdict = backup(cluster, "verify", self.target, well=2 if damaged else 0)
             expect(f"the {which} release finds {damaged} damaged: {verdict}", [one["run"] for one in verdict["damaged"]] == list(damaged))
@@ -104,7 +105,7 @@ def test(cluster):
     job.is_read_by_both(third[:2], third[2:])
     fourth = [job.night("new", new_chain="damaged", well=1)]
     job.is_read_by_both(third[:2] + fourth, third[2:])
-    fourth.append(job.night("old", deleted=third))
+    fourth.append(job.night("old", deleted=third, well=int("old" in KNOW_DAMAGE)))
     job.is_read_by_both(fourth)
     step("the previous release reads a target with recorded damage, and expires that chain")
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A core server gets a data directory before the upgrade is finished. The previous release refuses its store and changes
-nothing, and today's does not serve until the cluster has the level.
+"""A core server gets a data directory before the upgrade from level 28 is finished. The real 0.4.0 refuses its store and
+changes nothing, and today's does not serve until the cluster has the level.
 
-usage: data_directory_early.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
+usage: data_directory_early.py BINDIR DIRECTORY 28|b19c7470
 """
 
 import os
@@ -43,7 +43,8 @@ def test(cluster):
     upgrading.install(core, "new")
     said = run([core.program(), "--config", core.config, "--move-index"])
     expect("serves only at level 29" in said, f"the move does not warn: {said}")
-    old_program_refuses(core)
+    if upgrading.RELEASE:
+        old_program_refuses(core)
     core.start()
     wait_for(f"{core} to say that it waits", lambda: said_since_start(core, "core.level"), 60)
     for server in cluster.servers:

@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.released import upgrading
-from lab.released.kept import archive, kept_cluster, kept_dump, unpack
+from lab.released.kept import archive, dump_as_kept, kept_cluster, kept_dump, unpack
 from lab.released.released_dump import compare, dump
 from lab.released.released_images import TOP, with_holes_of_clones
 from lab.released.upgrading import NEW_LEVEL, expect
@@ -20,11 +20,17 @@ FIRST = sys.argv[4]
 FIRST_LEVEL = upgrading.RELEASES[FIRST]
 
 
-def lasting(tree):
-    """The writers change the root's times. A page that never reached a disk counts until its file is recovered, and the file
-    with the intent log has a page too many until then."""
-    return {key: {**e, "blocks": 0} if e.get("extents") == [] or key == f"./{TOP}/local/disk" else e
-            for key, e in tree.items() if key != "."}
+def is_miscounted(key, entry):
+    """Until a file is recovered and repaired, a page that never reached a disk can count, and one that did can be left out. The
+    file with the intent log has a page too many until then."""
+    if key.startswith(f"./{TOP}/") or "extents" not in entry:
+        return key == f"./{TOP}/local/disk"
+    return not entry["extents"] or entry["blocks"] * 512 < sum(end - start for start, end in entry["extents"])
+
+
+def lasting(tree, miscounted):
+    """The writers change the root's times."""
+    return {key: {**e, "blocks": 0} if key in miscounted else e for key, e in tree.items() if key != "."}
 
 
 def test(cluster):
@@ -34,7 +40,7 @@ def test(cluster):
         upgrading.install(server, "old")
         server.start()
     cluster.wait_mounted()
-    found = dump(mount := cluster.mount(cluster.sites[0]))
+    found = dump_as_kept(FIRST, mount := cluster.mount(cluster.sites[0]))
     tree = with_holes_of_clones(tree, found, mount)
     compare("under the release in between", found, tree)
     cluster.wait_healthy()
@@ -52,7 +58,8 @@ def test(cluster):
     load.verify()
     for writer in load.ended:
         os.unlink(writer.path)
-    compare("after the upgrade", lasting(dump(cluster.mount(cluster.sites[1]))), lasting(tree))
+    miscounted = {key for key, entry in tree.items() if is_miscounted(key, entry)}
+    compare("after the upgrade", lasting(dump(cluster.mount(cluster.sites[1])), miscounted), lasting(tree, miscounted))
 
 
 if __name__ == "__main__":
