@@ -92,6 +92,7 @@
 #define LEVEL_DRAIN_UNDONE 29   /* undoing a drain ends the right to flush without that server */
 
 /* 0.6.0 */
+#define LEVEL_REFUSAL_ENDS 30   /* marking a disk as refused ends its server's session */
 
 struct msg;
 

@@ -351,6 +351,8 @@ bool catalog_server(struct catalog *c, server_id_t id, struct catalog_server *ou
 server_id_t catalog_server_of(struct catalog *c, session_id_t id); /* open or ended; 0: not known any more */
 session_id_t catalog_last_session(struct catalog *c, server_id_t id); /* open or ended; 0: it never had one */
 bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk); /* its own, or a replaced one */
+/* True if another process registers with the server's disk, and shows less than is remembered (trap A8). */
+bool catalog_disk_went_back(struct catalog *c, const struct msg_op_session *op);
 /* Passes over those that are forgotten. */
 bool catalog_server_next(struct catalog *c, server_id_t after, struct catalog_server *out);
 

@@ -9,6 +9,7 @@ enum catalog_bug {
 	CATALOG_BUG_EPOCH_KEPT,       /* P2: a recovery gets the old epoch */
 	CATALOG_BUG_ORPHAN_UNMARKED,  /* an inode without names is in no index of such */
 	CATALOG_BUG_UNKNOWN_GONE,     /* A15: a file that the catalog has never had counts as deleted */
+	CATALOG_BUG_REFUSED_SERVES,   /* A8: a disk that is marked as refused keeps its session */
 	CATALOG_BUG_ACCEPTS,          /* A8: lost data is accepted without the operator's consent */
 	CATALOG_BUG_ONE_NEW_DISK,     /* A8: a new disk is marked only where no other replica is stale */
 	CATALOG_BUG_REPAIRER_WRITES,  /* A8: the last copy of a file needs a recovery if its repairer dies */

@@ -109,5 +109,5 @@ enum hint_bug {
 	HINT_BUG_ORDER_UNLOGGED, /* U4: an order leaves no line when it is proposed */
 	HINT_BUG_FENCED_DEPOSED, /* H1: "fenced" is answered without a round */
 	HINT_BUG_FENCED_UNHEARD, /* H1: a session that a new leader has not heard counts as lapsed */
-	HINT_BUG_SKIPPED_START, /* A8: a late word of an unregistered start marks the disk as refused */
+	HINT_BUG_SKIPPED_START, /* A8: a late registration ends the session of a disk that serves */
 };

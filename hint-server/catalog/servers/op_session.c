@@ -168,6 +168,26 @@ static bool shows_less(const struct server_record *s, const struct msg_op_sessio
 	return op->start == s->start && op->boot != s->boot;
 }
 
+bool catalog_disk_went_back(struct catalog *c, const struct msg_op_session *op)
+{
+	struct server_record s;
+
+	return op->kind == SERVER_CORE && server_load(c, op->server, &s) && op->disk == s.disk &&
+	       op->boot != s.boot && shows_less(&s, op);
+}
+
+/* A server with a session never has this mark. The request may be a late one of a dead process, so the
+ * registered process may be alive: without its session it registers again, which removes the mark. */
+static void mark_refused(struct catalog *c, struct server_record *s)
+{
+	struct session_record session;
+
+	s->flags |= CATALOG_SERVER_REFUSED;
+	server_store(c, s);
+	if (catalog_level(c) >= LEVEL_REFUSAL_ENDS && session_load(c, s->session, &session))
+		session_end(c, &session);
+}
+
 /* True if the process that sent the request is dead. Of two processes with the same disk, the one that opened
  * it later is alive. But a disk may have been reset to when it was new: that is believed if the server has no
  * session. Starts that were not counted share a number: one that was taken up before, and shows less now, was
@@ -240,8 +260,7 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 		/* If the disk was replaced and the new one serves, this may be a late message of the old
 		 * one. */
 		if (op->disk == s->disk || s->session == 0)
-			s->flags |= CATALOG_SERVER_REFUSED;
-		server_store(c, s);
+			mark_refused(c, s);
 		return STATUS_DISK;
 	}
 	s->flags &= (uint8_t)~(CATALOG_SERVER_REFUSED | CATALOG_SERVER_FORGOTTEN | CATALOG_SERVER_ABSENT);

@@ -51,16 +51,13 @@ static bool other_disk_serves(struct hint *h, const struct msg_op_session *op)
 }
 
 /* True if a core server's disk shows less than that of the process which has a live session. It may be a late
- * message of a predecessor that was never registered. Logged, it would mark the disk as refused while it
+ * message of a predecessor, or come from a copy of the disk. Logged, it would end the session of a disk that
  * serves. If the disk did go back, its process asks again, and the other session lapses soon. */
 static bool later_process_serves(struct hint *h, const struct msg_op_session *op)
 {
 	const struct sess *s = sessions_of_server(h, op->server);
-	struct catalog_server known;
 
-	return op->kind == SERVER_CORE && op->start > 1 && s && !sess_lapsed(h, s) &&
-	       catalog_server(h->catalog, op->server, &known) && known.disk == op->disk &&
-	       known.boot != op->boot && op->start <= known.start;
+	return s && !sess_lapsed(h, s) && catalog_disk_went_back(h->catalog, op);
 }
 
 /* A disk that was reset to when it was new looks like a late message of a dead process, and is accepted only

@@ -674,6 +674,14 @@ void stage_reboot(struct cluster *c, server_id_t id, bool power)
 	stage_restart(c, id);
 }
 
+void stage_starve(struct node *n, bool on)
+{
+	world_trace(&n->c->w, "file system of %u %s writes", n->id, on ? "refuses" : "takes");
+	sim_disk_starve(n->disk, on);
+	sim_kv_starve(&n->kv, on);
+	n->full_until = on ? NSEC_NEVER : n->c->w.now;
+}
+
 void stage_replace_disk(struct cluster *c, server_id_t id)
 {
 	stage_crash(c, id, true);

@@ -117,6 +117,8 @@ void stage_crash(struct cluster *c, server_id_t id, bool power);
 void stage_restart(struct cluster *c, server_id_t id);
 void stage_reboot(struct cluster *c, server_id_t id, bool power); /* both, without a pause */
 void stage_replace_disk(struct cluster *c, server_id_t id);       /* a power cut, and it starts empty */
+/* Somebody else fills its file system, which copies on write, or makes room again. */
+void stage_starve(struct node *n, bool on);
 /* The first core server of site 3 dies. That of site 2 gets a new disk, empty until stage_lift(). */
 void stage_leave_one_disk(struct cluster *c);
 void stage_lose_site(struct cluster *c, unsigned site); /* its access and (first) core server lose power */

@@ -169,15 +169,6 @@ void scenario_p8_freed(struct cluster *c)
 	stage_end(c);
 }
 
-/* Somebody else fills its file system, which copies on write, or makes room again. */
-static void starve(struct node *n, bool on)
-{
-	world_trace(&n->c->w, "file system of %u %s writes", n->id, on ? "refuses" : "takes");
-	sim_disk_starve(n->disk, on);
-	sim_kv_starve(&n->kv, on);
-	n->full_until = on ? NSEC_NEVER : n->c->w.now;
-}
-
 static void expect_said(struct cluster *c, const char *words, bool said, const char *what)
 {
 	for (unsigned i = 0; i < 100 && stage_status_says(c, words) != said; i++)
@@ -192,13 +183,13 @@ void scenario_p8_starved_two(struct cluster *c)
 
 	stage_expect(c, stage_open(b, 2) == 0 && stage_write(b, 2, 0, 1, true) == 0, "write");
 	for (unsigned site = 2; site <= 3; site++)
-		starve(stage_core(c, site, 0), true);
+		stage_starve(stage_core(c, site, 0), true);
 	stage_begin_write(a, 1, 0, 4, true);
 	stage_expect(c, stage_finish(a, 8 * NSEC_SEC) == -ETIMEDOUT, "P1: a flush waits for a second copy");
 	stage_expect(c, stage_write(b, 2, 4, 4, false) == -ENOSPC, "P8: new writes get ENOSPC");
 	stage_expect(c, stage_read(b, 2, 0, 1) == 0, "reads go on");
 	for (unsigned site = 2; site <= 3; site++)
-		starve(stage_core(c, site, 0), false);
+		stage_starve(stage_core(c, site, 0), false);
 	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "the flush ends when there is room");
 	stage_lose_site(c, 1);
 	stage_end(c);
@@ -210,14 +201,14 @@ void scenario_p8_starved_voter(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	struct client *a = stage_client(c, leader->site % 3u + 1);
 
-	starve(leader, true);
+	stage_starve(leader, true);
 	stage_expect(c, stage_create(a, 0) == 0 && stage_unlink(a, 0) == 0, "names change");
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "data is written");
 	expect_said(c, "has no space for the catalog", true, "status names the full voter");
 	stage_expect(c, leader->alive && stage_leader(c) != leader, "another leads");
 	stage_reboot(c, leader->id, true);
 	stage_wait(c, 3 * NSEC_SEC);
-	starve(leader, false);
+	stage_starve(leader, false);
 	stage_wait(c, 5 * NSEC_SEC);
 	stage_crash(c, cluster_hint_id(leader->site % 3u + 1), true);
 	stage_expect(c, stage_create(a, 0) == 0 && stage_open(a, 2) == 0 && stage_write(a, 2, 0, 1, true) == 0,

@@ -74,42 +74,115 @@ void scenario_a8_overtaken(struct cluster *c)
 	stage_end(c);
 }
 
+void shape_registering(struct shape *s)
+{
+	shape_long_sessions(s);
+	s->old_programs = s->upgrade = false;
+}
+
+static struct catalog_server registered(struct cluster *c, const struct node *core)
+{
+	struct catalog_server known = {0};
+
+	stage_need_leader(c);
+	stage_expect(c, catalog_server(stage_catalog(c), core->id, &known), "the server is known");
+	return known;
+}
+
+/* Greetings are not simulated, and a start that is not counted waits for the level that they tell. */
+static void start_greeted(struct cluster *c, struct node *core)
+{
+	const unsigned level = stage_need_leader(c)->env.levels.cluster;
+
+	stage_restart(c, core->id);
+	levels_learn(&core->env.levels, level);
+}
+
+/* The core server starts, and dies before it is registered. Returns when its request will arrive. */
+static nsec_t start_unregistered(struct cluster *c, struct node *core, nsec_t delay)
+{
+	struct stage_rule *late = stage_delay(c, MSG_TYPE_op_session, core->id, 0, delay);
+
+	start_greeted(c, core);
+	stage_expect(c, stage_await_hit(c, late, 3000, NSEC_MSEC), "a request is on its way");
+	late->times = 0;
+	stage_crash(c, core->id, false);
+	return c->w.now + delay;
+}
+
+/* Lets the late request arrive, and then the heartbeats. `session`: the disk must still have it; 0: any. */
+static void expect_serving(struct cluster *c, const struct node *core, nsec_t arrives, session_id_t session)
+{
+	stage_expect(c, c->w.now < arrives, "the request is still on its way");
+	stage_wait(c, arrives - c->w.now + 200 * NSEC_MSEC);
+	stage_lift(c);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, session_valid(core->session), "it serves");
+	if (registered(c, core).flags & CATALOG_SERVER_REFUSED)
+		world_fail(&c->w, "A8: the disk of server %u serves, and counts as refused", core->id);
+	if (session && registered(c, core).session != session)
+		world_fail(&c->w, "A8: a late registration has ended the live session of server %u", core->id);
+	stage_end(c);
+}
+
 /* A disk that has served: one of its processes dies before it is registered, and its request arrives between
- * the registration of the next one and the first heartbeat. The catalog must not take the disk for one that
- * went back. */
-void scenario_a8_skipped(struct cluster *c)
+ * the registration of the next one and the first heartbeat. The disk must not stay marked as one that went
+ * back, and a session that has not lapsed goes on. */
+static void skipped_start(struct cluster *c, bool lapses)
 {
 	struct node *core = stage_core(c, 3, 0);
-	struct stage_rule *late;
-	struct catalog_server known;
 	nsec_t arrives;
 
 	stage_start(c);
 	stage_reboot(c, core->id, false);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_crash(c, core->id, false);
-	late = stage_delay(c, MSG_TYPE_op_session, core->id, 0, 2 * NSEC_SEC);
-	stage_restart(c, core->id);
-	while (!late->hits)
-		stage_wait(c, NSEC_MSEC);
-	arrives = c->w.now + late->delay;
-	late->times = 0;
+	arrives = start_unregistered(c, core, lapses ? 3 * NSEC_SEC + c->shape.session_timeout : 2 * NSEC_SEC);
 	stage_drop(c, MSG_TYPE_heartbeat, core->id, 0);
-	stage_crash(c, core->id, false);
 	stage_wait(c, NSEC_SEC);
 	stage_restart(c, core->id);
 	stage_wait(c, arrives - c->w.now - NSEC_MSEC);
-	stage_need_leader(c);
-	stage_expect(c, catalog_server(stage_catalog(c), core->id, &known) && known.start == 4,
-	             "the next process is registered");
-	stage_wait(c, 200 * NSEC_MSEC);
-	stage_lift(c);
-	stage_wait(c, NSEC_SEC);
-	stage_expect(c, session_valid(core->session), "it serves");
-	stage_need_leader(c);
-	if (!catalog_server(stage_catalog(c), core->id, &known) || known.flags & CATALOG_SERVER_REFUSED)
-		world_fail(&c->w, "A8: the disk of server %u serves, and counts as refused", core->id);
-	stage_end(c);
+	stage_expect(c, registered(c, core).start == 4, "the next process is registered");
+	expect_serving(c, core, arrives, lapses ? 0 : registered(c, core).session);
+}
+
+void scenario_a8_skipped(struct cluster *c)
+{
+	skipped_start(c, false);
+}
+
+void scenario_a8_lapsed(struct cluster *c)
+{
+	skipped_start(c, true);
+}
+
+/* Two processes in a row have no space to count their starts, so they come with the same number. The second
+ * one gets space and takes a write, of which only its holder tells the catalog. */
+void scenario_a8_uncounted(struct cluster *c)
+{
+	struct node *core = stage_core(c, 3, 0);
+	struct catalog_server before;
+	struct client *a, *b;
+	nsec_t arrives;
+
+	stage_begin(c, 1, &a, 2, &b);
+	stage_reboot(c, core->id, false);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, core->id, false);
+	stage_starve(core, true);
+	arrives = start_unregistered(c, core, c->shape.session_timeout);
+	start_greeted(c, core);
+	while (!(core->serving && session_valid(core->session)) && c->w.now < arrives && !c->w.failed)
+		stage_wait(c, 10 * NSEC_MSEC);
+	before = registered(c, core);
+	stage_expect(c, before.start == 2, "its start is not counted");
+	stage_drop(c, MSG_TYPE_heartbeat, core->id, 0);
+	stage_starve(core, false);
+	stage_wait(c, 1500 * NSEC_MSEC);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(b, 1, 1, 1, true) == 0, "a handover");
+	stage_expect(c, registered(c, core).start == 2 && registered(c, core).journal > before.journal,
+	             "the catalog knows of the write, and not of the start");
+	expect_serving(c, core, arrives, before.session);
 }
 
 /* An access server without memory is told the counter of its last process, and comes again with a higher one.
