@@ -11,6 +11,7 @@
 #include "common/admin/verbs/projects.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/wire/level.h"
 
 #include <stdio.h>
 
@@ -484,20 +485,24 @@ static enum ctl_exit in_place(struct disk_work *w, const struct replacements *al
 
 /* --- in another place --- */
 
-/* In a small cluster the new disk has added a copy, which the drain takes away again. But where flushes wait
- * for a dead disk, the drain lets them go on without it, and the leader has to ask for that. */
-static bool costs_nothing(const struct disk_work *w, const struct status_server *old)
+/* A disk that was in use before this replacement began is no exchange: its copy counts.
+ *
+ * An earlier leader takes only a consent to everything. It gets that where no flush can depend on a dead disk:
+ * the old one answers, or a site may go on alone anyway. */
+static struct exchange exchange_of(const struct disk_work *w)
 {
-	const bool flushes_wait = w->status->sites == 2
-	                                  ? w->status->policy.alone != ALONE_POLICY_GO_ON
-	                                  : w->status->sites == 1 && w->status->machines == 2;
+	const bool goes_on_alone = w->status->sites == 2 && w->status->policy.alone == ALONE_POLICY_GO_ON;
+	const bool answers = !is_unwell(w->status, disk_entry(w->status, &w->old));
 
-	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&
-	       !(flushes_wait && is_unwell(w->status, old));
+	if (!files_exist(w->disk.server.directory, DISK_REBUILDING))
+		return NO_EXCHANGE;
+	if (w->status->level < LEVEL_REPLACED_BY)
+		return (struct exchange){.confirms = answers || goes_on_alone};
+	return (struct exchange){.replaced_by = w->disk.server.id};
 }
 
 /* The lock is given up meanwhile, since the drain may need a further disk. */
-bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
+bool disk_retire_old(struct disk_work *w, struct exchange exchange, bool *hangs)
 {
 	const struct disk *old = &w->old;
 	const struct status_server *entry = disk_entry(w->status, old);
@@ -507,7 +512,7 @@ bool disk_retire_old(struct disk_work *w, bool made_up_for, bool *hangs)
 
 	setup_unlock(s);
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
-	good = retire_drain(s, &servers, made_up_for) && retire_wait(s, &servers) && setup_lock(s);
+	good = retire_drain(s, &servers, exchange) && retire_wait(s, &servers) && setup_lock(s);
 	*hangs = good && !end_old(w);
 	good = good && retire_revoke(s, w->certs, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
@@ -550,7 +555,7 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 		return CTL_DEGRADED;
 	if (!disk_is_in_use(w) && !disk_add(w, true))
 		return CTL_FAILED;
-	if (!disk_retire_old(w, costs_nothing(w, disk_entry(w->status, old)), &hangs))
+	if (!disk_retire_old(w, exchange_of(w), &hangs))
 		return fail_with(CTL_FAILED, REPEAT);
 	files_remove(w->disk.server.directory, DISK_REBUILDING);
 	disk_say_retired(w, "replaced", hangs);

@@ -5,21 +5,22 @@
 
 #define FORGOTTEN_WITHIN (50 * NSEC_SEC) /* its session has to expire first */
 
-bool retire_drain(struct setup *s, const struct server_list *servers, bool made_up_for)
+bool retire_drain(struct setup *s, const struct server_list *servers, struct exchange exchange)
 {
-	const bool confirm = made_up_for || ctl_has(&s->ctl, &option_less_safety);
+	const bool confirm = exchange.confirms || ctl_has(&s->ctl, &option_less_safety);
 	struct drain_request_list undo = {0};
 	struct drain_reply reply;
 	bool good = true;
 
 	FOR_EACH_IN(server, servers) {
 		const struct drain_request in = {.server = server->id, .drain = true, .confirm = confirm,
-		                                 .cross_classes = ctl_has(&s->ctl, &option_cross_classes)};
+		                                 .cross_classes = ctl_has(&s->ctl, &option_cross_classes),
+		                                 .replaced_by = exchange.replaced_by};
 
 		if (!good || server->kind != SERVER_CORE)
 			continue;
 		good = CALL_LEADER(&s->ctl, drain, &in, &reply);
-		if (!made_up_for && *reply.costs)
+		if (!exchange.confirms && *reply.costs)
 			setup_say(s, "accepted: %s", reply.costs);
 		if (reply.changed && !reply.given_up)
 			LIST_NEW(ctl_arena(), &undo, .server = server->id, .drain = false);

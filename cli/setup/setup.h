@@ -125,8 +125,15 @@ void votes_warn_of_one(const struct setup *s, const struct status_vote_list *vot
                        bool (*goes)(const struct setup *s, const struct status_vote *vote));
 
 /* --- retire.c: `servers` are entries of the status, of which only core servers count --- */
-/* All of them or none. made_up_for: others were added in their stead, so files end as safe as they were. */
-bool retire_drain(struct setup *s, const struct server_list *servers, bool made_up_for);
+/* In a small cluster a new disk adds a copy, which the drain of the old one takes away again. That needs no
+ * consent of the operator. */
+struct exchange {
+	server_id_t replaced_by; /* the core server that was added; the leader judges the drain with that */
+	bool confirms;           /* below LEVEL_REPLACED_BY: the command has found that it costs nothing else */
+};
+#define NO_EXCHANGE ((struct exchange){0})
+/* All of them or none. */
+bool retire_drain(struct setup *s, const struct server_list *servers, struct exchange exchange);
 /* Until they are drained, however long that takes. */
 bool retire_wait(struct setup *s, const struct server_list *servers);
 /* The problem of a repair or move that hangs, or NULL. */

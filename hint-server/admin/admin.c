@@ -129,6 +129,13 @@ static bool may_undrain(struct admin_call *call, server_id_t server, uint16_t si
 	                    THIRD_SITE_EFFECT, hint_site_name(h, site));
 }
 
+/* True if the drain takes away a copy that the server's replacement has added. The catalog knows nothing of the
+ * exchange, and would refuse it as unconfirmed. */
+static bool takes_back_copy(struct hint *h, const struct drain_request *in)
+{
+	return in->replaced_by && catalog_can_drain(h->catalog, in->server, DRAIN_SAFE) == STATUS_NO_SPACE;
+}
+
 static bool run_drain(struct admin_call *call, const struct drain_request *in, struct drain_reply *out)
 {
 	struct hint *h = call->ctx;
@@ -149,8 +156,9 @@ static bool run_drain(struct admin_call *call, const struct drain_request *in, s
 		return admin_reject(call, STATUS_NO_SPACE, "%s", arena_take_text(call->arena, text));
 	if (drain && !classes_allow_drain(call, server, site, in->cross_classes))
 		return false;
-	out->costs = drain ? arena_take_text(call->arena, safety_drain_costs(h, server, site)) : NULL;
-	word = !drain ? DRAIN_UNDO : out->costs ? DRAIN_CONFIRMED : DRAIN_SAFE;
+	if (drain)
+		out->costs = arena_take_text(call->arena, safety_drain_costs(h, server, site, in->replaced_by));
+	word = !drain ? DRAIN_UNDO : out->costs || takes_back_copy(h, in) ? DRAIN_CONFIRMED : DRAIN_SAFE;
 	if (out->costs && !in->confirm)
 		return admin_reject(call, STATUS_NO_SPACE,
 		                    "too little would be left: %s. Add core servers first, or "

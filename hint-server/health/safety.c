@@ -56,21 +56,22 @@ static const char *describe_now(struct hint *h, struct map_safety n)
 	return describe(n, catalog_policy(h->catalog).go_on);
 }
 
-char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
+char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site, server_id_t replaced_by)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const struct map_server *one = map_find_server(map, server);
 	const struct map_safety now = map_safety(map), then = catalog_safety_without(h->catalog, server, site);
+	const struct map_safety had = replaced_by ? catalog_safety_without(h->catalog, replaced_by, 0) : now;
 	const bool go_on = catalog_policy(h->catalog).go_on;
 
 	if (!h->leader->ready || catalog_level(h->catalog) < LEVEL_QUORUMS || then.copies == 0)
 		return NULL;
-	if (one && now.copies == SLOTS && then.sites == 2 && then.copies < SLOTS)
+	if (one && had.copies == SLOTS && then.sites == 2 && then.copies < SLOTS)
 		return mem_printf("files would have three copies instead of four, and only one in %s",
 		                  hint_site_name(h, one->site));
-	if (one && now.copies == SLOTS && then.sites == 2 && then.machines < now.machines)
+	if (one && had.copies == SLOTS && then.sites == 2 && then.machines < had.machines)
 		return mem_printf("both copies in %s would be on one machine", hint_site_name(h, one->site));
-	if (then.sites < now.sites || then.machines < now.machines || then.copies < now.copies)
+	if (then.sites < had.sites || then.machines < had.machines || then.copies < had.copies)
 		return mem_printf("files would have %s", describe(then, go_on));
 	if (one && (now.sites == 2 ? !go_on : now.sites == 1 && now.machines == 2) &&
 	    evidence_silent(h, one, SILENT_AFTER) && !four_copies_can_spare(h, one))

@@ -315,7 +315,8 @@ TESTS = [
     *script("install/daily.py",
             full("daily", 30),
             *(full(f"daily_{part}", 35, words=part)
-              for part in ("replace", "shrink", "remove", "reinstall", "plain", "growing", "rebuilding", "rebuilt", "hint", "old")),
+              for part in ("replace", "shrink", "remove", "reinstall", "plain", "growing", "rebuilding", "rebuilt", "hint", "old",
+                           "mirror")),
             soak("disk-backlog", "a disk is replaced again while over 20,000 files wait for it", words="backlog"),
             needs="loop strace"),
     *script("install/ansible_fresh.py",

@@ -30,6 +30,7 @@ ADMIN_VERB(formatted, "formatted", no_fields, formatted_reply);
 /* `confirm` accepts less safety for a drain, and THIRD_SITE_EFFECT for its undoing. */
 #define DRAIN_REQUEST_FIELDS(X) \
 	X(ID, server, OPTIONAL) \
+	X(ID, replaced_by, OPTIONAL) /* a new disk: losing the copy that it has added needs no `confirm` */ \
 	X(TEXT, site, OPTIONAL) \
 	X(FLAG, drain, DEFAULTED) X(FLAG, confirm, DEFAULTED) X(FLAG, cross_classes, OPTIONAL)
 SCHEMA(drain_request, DRAIN_REQUEST_FIELDS);

@@ -15,6 +15,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                growing   disk replace and ok-to-stop refuse while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
                backlog   ... but not because 20,000 files wait for this disk itself
+               mirror    one of a machine's two disks is replaced in another place: alive, and dead
                old       the remedies for a replaced disk that is mounted again, one that hangs, and keys that outlast TLS
 """
 
@@ -509,6 +510,26 @@ def old(cities):
     old_keys_stay(first, second)
 
 
+# --- mirror ---
+
+def mirror(cities):
+    """The new disk adds a third copy, which the drain takes back unasked. Flushes on one disk need the operator's consent."""
+    host = three(cities)[0]
+    host.run("distcloud bootstrap; distcloud disk add --yes /srv/two")
+    host.run("echo mine | dd of=/datastore/file conv=fsync status=none")
+    said = host.says("distcloud disk replace --yes core2 /srv/three", "the disk is replaced")
+    expect("accepted" not in said, said)
+    host.healthy(4)
+
+    stop(host, "core")
+    wait_for("its session to lapse", lambda: state(host, 11) != "up")
+    command = "distcloud disk replace --yes core /srv/four"
+    host.says(command, "might be confirmed on one site or disk", "--accept-less-safety", well=FAILED)
+    host.says(f"{command} --accept-less-safety", "accepted: core server 11 does not answer", "the disk is replaced")
+    host.healthy(4)
+    host.run("grep -q mine /datastore/file")
+
+
 # --- plain ---
 
 def plain(cities):
@@ -540,5 +561,5 @@ def plain(cities):
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
              "growing": growing, "rebuilding": rebuilding, "backlog": backlog, "hint": hint, "old": old,
-             "rebuilt": rebuilt, "shrink": shrink}
+             "rebuilt": rebuilt, "shrink": shrink, "mirror": mirror}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))
