@@ -120,7 +120,10 @@ struct row_result {
 struct row_error {
 	uint64_t ino;
 	int32_t rc;
-	uint32_t told; /* a close has reported it */
+	union {
+		uint32_t told;        /* ROW_WRITEBACK_ERROR: a close has reported it */
+		uint32_t only_writes; /* ROW_ERROR: nothing else was lost. 0.5.0 ignores it, and writes 0 */
+	};
 };
 
 /* An fsync has reported a lost change of this directory, at that time of the machine's boot clock. */

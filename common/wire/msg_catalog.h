@@ -156,9 +156,11 @@
 /* recover (enum lease_recover), not 0: this is a recovery, with the new epoch; the holder must seal and
  * compare before it serves. Otherwise stale says what lags (stale.h), and size and times are the truth. */
 /* grant: of a shared one; from the leader's term << 32 on, and the ids of recalls count with it: a lower one is
- * older. taken_by: with LOST, the server that was granted something of the file last. told: see op_release. */
+ * older. taken_by: with LOST, the server that was granted something of the file last. told: see op_release.
+ * other_writer: with a new exclusive lease, another server has used the file as a writer since this one did. */
 #define MSG_R_LEASE(X) \
 	REPLY_FIELDS(X) X(u8, granted) X(u8, recover) X(u64, grant) X(u32, taken_by) X(ver, told) \
+	X(u8, other_writer, 30) \
 	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */ \
 	PINNING_FIELDS(X) DURABILITY_FIELDS(X) /* with an exclusive lease, and in each answer to a reclaim */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)

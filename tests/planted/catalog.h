@@ -17,6 +17,7 @@ enum catalog_bug {
 	CATALOG_BUG_LAST_SESSION,     /* only the last session's files can be reclaimed */
 	CATALOG_BUG_PLACES_COUNTED,   /* a listing goes on after as many entries as it had */
 	CATALOG_BUG_SLOTS_NEWEST,     /* slots keep replies in the form of the newest level */
+	CATALOG_BUG_LOOK_IS_WRITER,   /* A9: a look from another host ends the error of dropped writes */
 	CATALOG_BUG_WRITES_UNSEEN,    /* A9: a client returns to a file that another one has written */
 	CATALOG_BUG_READS_UNSEEN,     /* A9: ... or has read through a handle open for writing */
 	CATALOG_BUG_LOCKS_UNSEEN,     /* A9: ... or holds a read lock on */

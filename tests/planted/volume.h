@@ -83,6 +83,8 @@ enum volume_bug {
 	VOLUME_BUG_DORMANT_KEPT,     /* P3: shared leases of unused files do not expire */
 	VOLUME_BUG_NAMES_KEPT,       /* P3: ... or those of unused directories */
 	VOLUME_BUG_OWED_DROPPED,     /* A9: a client goes on although its buffer was dropped */
+	VOLUME_BUG_OLD_ERROR,        /* H13: a guest that returns gets its predecessor's error */
+	VOLUME_BUG_CHANGE_HIDDEN,    /* A9: an earlier writer elsewhere ends the error of a lost change */
 	VOLUME_BUG_SPARED_KEPT,      /* P3: a lease is used after the leader was told that it is not */
 	VOLUME_BUG_OLD_EPOCH,        /* A17a: a successor goes on in the epoch of its predecessor */
 	VOLUME_BUG_REPLAYS_TAKEN,    /* A17b: ... or replays in a new session without a reclaim */

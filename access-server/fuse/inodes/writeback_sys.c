@@ -57,7 +57,7 @@ static struct writeback *get(struct fs *fs, uint64_t ino)
 /* An error that was reported stays in the ledger until the next commit, which is after the answer. */
 static void keep_error(struct fs *fs, struct writeback *w)
 {
-	const struct row_error row = {w->ino, w->error, w->told};
+	const struct row_error row = {.ino = w->ino, .rc = w->error, .told = w->told};
 
 	if (!w->error) {
 		ledger_drop(fs->config.ledger, w->row);

@@ -42,6 +42,10 @@ struct vol_revoked {
 	struct trims *trims;    /* NULL: no lease was trimmed yet */
 };
 
+/* What a kept error stands for. A change of a name or of attributes needs no lease on the data, so the order of
+ * the file's writers says nothing about it. */
+enum kept_loss { LOST_CHANGE, LOST_WRITES };
+
 struct file_engine {
 	struct vol_req *waiting; /* requests that wait for a lease, a version or a truncate */
 	unsigned ops;            /* questions to other servers that are under way for the file */
@@ -51,6 +55,7 @@ struct file_engine {
 
 	struct handle *handles;
 	int error;       /* kept for the next fsync: data was lost while nobody had the file open */
+	enum kept_loss lost; /* with `error` */
 	struct row_error *error_row;
 	uint64_t losses; /* how often acknowledged data may have been lost */
 
@@ -287,8 +292,8 @@ void handles_inherit(struct volume *v); /* with the errors that files keep */
 void handles_fail_syncs(struct file *f);
 void handle_set_change_lost(struct handle *h, bool lost);
 void file_count_loss(struct file *f); /* answers that are not delivered yet become -EIO */
-void file_keep_error(struct file *f); /* the next fsync gives -EIO, */
-int file_take_error(struct file *f);  /* ... once */
+void file_keep_error(struct file *f, enum kept_loss lost); /* the next fsync gives -EIO, */
+int file_take_error(struct file *f);                       /* ... once */
 
 /* --- front.c: the front ends --- */
 

@@ -37,10 +37,11 @@ void handles_inherit(struct volume *v)
 		h->row = row;
 	}
 	for (size_t i = 0; i < errors.n; i++) {
-		struct file *f = file_get(v, ((struct row_error *)errors.row[i])->ino);
+		struct row_error *row = errors.row[i];
+		struct file *f = file_get(v, row->ino);
 
-		f->engine.error_row = errors.row[i];
-		file_keep_error(f);
+		f->engine.error_row = row;
+		file_keep_error(f, row->only_writes ? LOST_WRITES : LOST_CHANGE);
 	}
 }
 
@@ -135,13 +136,15 @@ void file_count_loss(struct file *f)
 	f->v->engine.losses++;
 }
 
-void file_keep_error(struct file *f)
+void file_keep_error(struct file *f, enum kept_loss lost)
 {
-	const struct row_error row = {.ino = f->ino, .rc = -EIO};
+	const bool only_writes = lost == LOST_WRITES && (!f->engine.error || f->engine.lost == LOST_WRITES);
+	const struct row_error row = {.ino = f->ino, .rc = -EIO, .only_writes = only_writes};
 	struct ledger *l = f->v->config.ledger;
 
 	f->v->engine.errors += f->engine.error == 0;
 	f->engine.error = row.rc;
+	f->engine.lost = only_writes ? LOST_WRITES : LOST_CHANGE;
 	if (l)
 		f->engine.error_row = ledger_replace(l, f->engine.error_row, ROW_ERROR, &row, sizeof(row));
 }

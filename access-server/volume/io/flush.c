@@ -85,7 +85,7 @@ void flush_change_lost(struct file *f)
 	if (f->io.flushing)
 		note_loss_told(f);
 	else
-		file_keep_error(f);
+		file_keep_error(f, LOST_CHANGE);
 	flush_fail(f);
 	file_put_if_unused(f);
 }

@@ -143,7 +143,7 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
 	f->lease.recovery_untold = r->recover;
-	uses_granted(f, (enum lease_mode)r->granted, r->watched);
+	uses_granted(f, (enum lease_mode)r->granted, r->watched, r->other_writer);
 }
 
 static void begin_recovery(struct file *f, const struct msg_r_lease *r)
@@ -272,7 +272,7 @@ void lease_came_along(struct file *f, const struct msg_r_inode *r)
 		lag_reset(f); /* of an earlier lease: it may mark the only replica that a move has left */
 		f->lease.epoch = r->epoch;
 		f->lease.again = false; /* of a lease that was lost: a recall would leave the kernel's pages */
-		uses_granted(f, LEASE_SHARED, r->watched);
+		uses_granted(f, LEASE_SHARED, r->watched, false);
 		lease_granted(f, LEASE_SHARED);
 		if (f->engine.waiting) /* for the same lease, which the leader has refused for the moment */
 			file_wake(f);

@@ -51,6 +51,7 @@ struct file_lease {
 	enum file_use announced; /* a stronger use needs an op_use first, */
 	bool announcing;         /* ... which is under way */
 	uint32_t announced_era;  /* grows whenever earlier announcements cease to count */
+	bool other_writer;       /* the grant has told of one, and no writer here is announced since */
 	bool granted_deleted;    /* it had no name when the exclusive lease was granted */
 	session_id_t open_in;    /* the session that has said that it uses the deleted file */
 

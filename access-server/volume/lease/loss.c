@@ -36,7 +36,7 @@ void file_fail(struct file *f)
 		if (!h->read_only || (uses_known(v) ? locks_held_through(f, h->id) : held))
 			handle_lose(h);
 	if (dropped && !f->engine.handles && !f->repair.background)
-		file_keep_error(f);
+		file_keep_error(f, LOST_WRITES);
 	flush_fail(f);
 	file_waiting_fail(f);
 }

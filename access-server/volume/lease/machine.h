@@ -51,7 +51,7 @@ void replay_stop(struct file *f);
 
 /* --- uses.c --- */
 void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */
-void uses_granted(struct file *f, enum lease_mode mode, bool watched);
+void uses_granted(struct file *f, enum lease_mode mode, bool watched, bool other_writer);
 bool uses_known(const struct volume *v);    /* the cluster's level has them */
 enum file_use uses_waiting(struct file *f); /* the strongest that a waiting request needs */
 

@@ -86,7 +86,7 @@ static void lose_buffer(struct file *f, const char *why, server_id_t by)
 	flush_fail(f);
 	handles_fail_syncs(f);
 	if (!f->engine.handles && !f->repair.background)
-		file_keep_error(f);
+		file_keep_error(f, LOST_WRITES);
 	lose(f, false, why, by);
 }
 

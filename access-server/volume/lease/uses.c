@@ -7,7 +7,11 @@
  *
  * A deleted file may count as closed although this server holds it, as for a repair. Its pages could then be
  * freed under a reader (traps T5, S19). So an op_use with USE_LOOK comes before its data is used. That lasts
- * for the session, since the leader asks each session before it takes a file for closed. */
+ * for the session, since the leader asks each session before it takes a file for closed.
+ *
+ * The error that a file keeps for dropped writes ends when the file has passed to another server's writer, and
+ * a writer here uses it again. That is a guest which returns, and it has lost nothing (trap H13). The catalog
+ * forgets the other writer when it notes this one, so the error ends with the announcement, and no later. */
 #include "access-server/volume/lease/machine.h"
 
 bool uses_known(const struct volume *v)
@@ -38,12 +42,23 @@ enum file_use uses_waiting(struct file *f)
 	return use;
 }
 
-void uses_granted(struct file *f, enum lease_mode mode, bool watched)
+static void note_announced(struct file *f, enum file_use use)
+{
+	f->lease.announced = MIN(f->lease.announced, use);
+	if (use == USE_LOOK || !f->lease.other_writer)
+		return;
+	f->lease.other_writer = false;
+	if (f->engine.error && f->engine.lost == LOST_WRITES)
+		(void)file_take_error(f);
+}
+
+void uses_granted(struct file *f, enum lease_mode mode, bool watched, bool other_writer)
 {
 	f->lease.granted_deleted = mode == LEASE_EXCLUSIVE && f->inode.catalog.nlink == 0;
 	f->lease.announced = watched && uses_known(f->v) ? USE_LOOK : USE_READ;
+	f->lease.other_writer = other_writer;
 	if (mode == LEASE_EXCLUSIVE)
-		f->lease.announced = MIN(f->lease.announced, f->lease.asked_use);
+		note_announced(f, f->lease.asked_use);
 	f->lease.announced_era++;
 }
 
@@ -64,7 +79,7 @@ static void on_announced(struct file *f, struct vol_req *req, const struct msg *
 		return;
 	/* Nobody returns to a file that is gone. */
 	if ((status == STATUS_OK || status == STATUS_STALE) && rs(req)->n == f->lease.announced_era)
-		f->lease.announced = MIN(f->lease.announced, use_of(f, req));
+		note_announced(f, use_of(f, req));
 	rs(req)->n = 0;
 	file_requeue(f, req);
 }

@@ -13,6 +13,9 @@ void uses_watch(struct catalog *c, uint64_t ino); /* a client that is away has l
  * takes it from a writer, or from a reader. */
 bool uses_taken(const struct inode *i, server_id_t mine, uint64_t index);
 bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool writer);
+/* True if another server has written the file, or read it through a handle open for writing, since the
+ * session's server last wrote it. Ask before uses_note(). */
+bool uses_other_writer(const struct catalog *c, const struct inode *i);
 
 /* --- op_lock.c: the locks of an inode --- */
 

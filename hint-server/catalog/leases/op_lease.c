@@ -129,6 +129,7 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 		return grant_reply(c, &i, LEASE_SHARED, reply);
 	if (!op->repair) /* a reader that has to recover the file keeps this lease, too (trap T5) */
 		trash_reopen(c, &i);
+	reply->m.r_lease.other_writer = uses_other_writer(c, &i);
 	/* A seal above the known epoch: stored data may be newer than the catalog (A8d), so recover. */
 	grant(c, &i, op->above, (enum file_use)op->use);
 	return grant_reply(c, &i, LEASE_EXCLUSIVE, reply);

@@ -66,6 +66,14 @@ bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool wr
 	return (i->wrote_by == mine ? i->wrote_other : i->wrote_index) > index;
 }
 
+bool uses_other_writer(const struct catalog *c, const struct inode *i)
+{
+	const server_id_t mine = c->session.server;
+
+	return catalog_level(c) >= LEVEL_OTHER_WRITER &&
+	       ((i->used_by && i->used_by != mine) || (i->wrote_by && i->wrote_by != mine));
+}
+
 /* The lease may have been granted for a repair, which keeps no file from being purged (traps T5, S19). */
 static enum status use_deleted(struct catalog *c, uint64_t ino)
 {
