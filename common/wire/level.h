@@ -95,6 +95,7 @@
 #define LEVEL_REFUSAL_ENDS 30   /* marking a disk as refused ends its server's session */
 #define LEVEL_REPLACED_BY 30    /* the order to drain names the core server that was added in exchange */
 #define LEVEL_OTHER_WRITER 30   /* a grant tells if another server was the file's last writer */
+#define LEVEL_PARTIAL_USAGE 30  /* op_usage tells which files are recovered only in part */
 
 struct msg;
 

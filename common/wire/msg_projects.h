@@ -24,7 +24,8 @@
  * `need` is what a waiting write takes; `want` is what is welcome. used: as in op_hold, or 0. */
 #define MSG_OP_USAGE(X) \
 	OP_FIELDS(X) X(u16, project) X(u64, keep) X(u64, need) X(u64, want) X(u64, used) X(span, files) \
-	X(span, retained, 27) /* empty, or a u64 for each of the files: its retained pages */
+	X(span, retained, 27) /* empty, or a u64 for each of the files: its retained pages */ \
+	X(span, partial, 30) /* empty, or a u8 for each: 1 if its recovery could not count all of it */
 /* pages: by so many the session's files may grow beyond what the request reported. */
 #define MSG_R_LOAN(X) REPLY_FIELDS(X) X(u64, pages) X(u8, has_quota)
 /* what: enum project_word. nonce: the same in a repeated order. given: enum project_setting. The settings are

@@ -27,6 +27,7 @@ enum catalog_bug {
 	CATALOG_BUG_IDS_GONE,         /* A15: a file on its way to the catalog counts as deleted */
 	CATALOG_BUG_VERDICT_IGNORED,  /* R9: a quorum of the site that lost is listed */
 	CATALOG_BUG_PROJECTS_NEWER,   /* J2: a project's files count as newer than any disk */
+	CATALOG_BUG_PARTIAL_FREES,    /* J3: a partial recovery frees the loan of a dead holder */
 	CATALOG_BUG_LENDS_TWICE,      /* J3: a loan ignores those of other sessions */
 	CATALOG_BUG_LOAN_FORGOTTEN,   /* J3: the loan of a dead holder is free before its files are recovered */
 	CATALOG_BUG_OLD_IDS_UNSEEN,   /* J5: narrowing counts as done while ids of the old list are out */

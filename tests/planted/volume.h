@@ -171,6 +171,7 @@ enum leaseless_bug {
 	LEASELESS_BUG_COMPARED,  /* P4: compared pages are told before they are flushed */
 	LEASELESS_BUG_HOLE,      /* P4: ... or a hole is */
 	VOLUME_BUG_BURSTS,       /* P11: a project at its limit sends each large write at once */
+	VOLUME_BUG_PARTIAL_COUNT, /* J3: a partial recovery lowers the usage to what it has found */
 	VOLUME_BUG_HEIR_SILENT,  /* J3: a recovered file is reported only if it has grown */
 	VOLUME_BUG_ONE_STAYS,    /* J5: a file changes two sites, and some blocks are only in the third */
 	VOLUME_BUG_NO_OVERWRITE, /* J4: at the quota, stored pages cannot be written either */

@@ -69,7 +69,7 @@ static void on_loan(struct session_call *call, const struct msg *m)
 }
 
 /* Returns the growth that it has put into `out`. */
-static uint64_t take_files(struct quota *q, uint8_t *out, uint8_t *retained, uint32_t *len)
+static uint64_t take_files(struct quota *q, uint8_t *out, uint8_t *retained, uint8_t *partial, uint32_t *len)
 {
 	uint64_t pages = 0;
 	struct file *f;
@@ -79,6 +79,7 @@ static uint64_t take_files(struct quota *q, uint8_t *out, uint8_t *retained, uin
 		put_u64le(out + *len + 8, f->lease.epoch);
 		put_u64le(out + *len + 16, f->projects.pages - f->projects.retained);
 		put_u64le(retained + *len / USAGE_BYTES * 8, f->projects.retained);
+		partial[*len / USAGE_BYTES] = f->recovery.partial || f->lease.mode != LEASE_EXCLUSIVE;
 		pages += growth(f);
 		f->projects.told = f->projects.pages;
 		list_move(f, &q->reported);
@@ -96,10 +97,11 @@ static void report(struct account *a)
 	struct msg m = {.type = MSG_TYPE_op_usage};
 	struct quota *q = &a->quota;
 	struct volume *v = a->v;
-	uint8_t *files = mem_new(REPORT_FILES_MAX * (USAGE_BYTES + 8));
+	uint8_t *files = mem_new(REPORT_FILES_MAX * (USAGE_BYTES + 8 + 1));
 	uint8_t *retained = files + REPORT_FILES_MAX * USAGE_BYTES;
+	uint8_t *partial = retained + REPORT_FILES_MAX * 8;
 	uint32_t len;
-	const uint64_t told = take_files(q, files, retained, &len) + q->released;
+	const uint64_t told = take_files(q, files, retained, partial, &len) + q->released;
 
 	CHECK(told <= q->spent);
 	q->spent -= told;
@@ -108,7 +110,8 @@ static void report(struct account *a)
 	q->ids_asked = ids_used(a);
 	m.op_usage = (struct msg_op_usage){.project = a->project, .keep = q->loan, .need = q->asked_need,
 	                                   .want = q->want, .used = q->ids_asked, .files = {files, len},
-	                                   .retained = {retained, len / USAGE_BYTES * 8}};
+	                                   .retained = {retained, len / USAGE_BYTES * 8},
+	                                   .partial = {partial, len / USAGE_BYTES}};
 	q->released = q->need = 0;
 	q->shrunk = false;
 	q->asked_at = v->now;

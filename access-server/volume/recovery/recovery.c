@@ -299,7 +299,8 @@ void recovery_apply(struct recovery *r)
 		if (!rb->waits)
 			block_learnt(block_get(f, rb->no), rb->winner.version, rb->pages);
 	}
-	usage_set(f, pages);
+	/* Blocks that wait may have pages on servers that did not answer (trap J3). */
+	usage_set(f, f->recovery.partial ? MAX(pages, f->inode.catalog.pages) : pages);
 	if (!f->recovery.partial && !rec_left(r, 0))
 		blocks_all_known(f);
 	rec_log_replay(r);

@@ -7,7 +7,7 @@
  * The usage is the sum over the project's inodes. A holder's files may grow beyond what the inodes say only by
  * its loan, and op_usage reports that growth and renews the loan in one entry. Usage and loans together stay
  * within the quota, and a new leader needs to learn nothing. A dead holder may have used its loan, so that
- * stays lent until its files are recovered or reclaimed, and reported.
+ * stays lent until its files are reclaimed or fully recovered, and reported.
  *
  * Ids that a session was given for new files are its loan of files. */
 #include "hint-server/catalog/loans.h"
@@ -110,7 +110,8 @@ static uint64_t lend(struct catalog *c, const struct catalog_project *p, const s
 }
 
 /* The file may still wait for its reclaim. */
-static void take_pages(struct catalog *c, project_t number, const uint8_t *p, const uint8_t *retained)
+static void take_pages(struct catalog *c, project_t number, const uint8_t *p, const uint8_t *retained,
+                       bool partial)
 {
 	struct inode i;
 
@@ -122,7 +123,7 @@ static void take_pages(struct catalog *c, project_t number, const uint8_t *p, co
 	if (retained && i.sharing & SHARING_STAMPED)
 		i.retained = MIN(get_u64le(retained), PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
 	inode_store(c, &i);
-	if (i.holder && !(i.flags & INO_UNCLEAN))
+	if (i.holder && !(i.flags & INO_UNCLEAN) && !partial)
 		usage_set_uncounted(c, i.ino, false);
 }
 
@@ -132,11 +133,13 @@ enum status op_usage(struct catalog *c, const struct msg *m, struct catalog_repl
 	struct catalog_project p;
 
 	if (!op->project || op->files.len % USAGE_BYTES != 0 ||
-	    (op->retained.len && op->retained.len != op->files.len / USAGE_BYTES * 8))
+	    (op->retained.len && op->retained.len != op->files.len / USAGE_BYTES * 8) ||
+	    (op->partial.len && op->partial.len != op->files.len / USAGE_BYTES))
 		return STATUS_INVALID;
 	for (uint32_t at = 0; at < op->files.len; at += USAGE_BYTES)
 		take_pages(c, op->project, op->files.p + at,
-		           op->retained.len ? op->retained.p + at / USAGE_BYTES * 8 : NULL);
+		           op->retained.len ? op->retained.p + at / USAGE_BYTES * 8 : NULL,
+		           op->partial.len && op->partial.p[at / USAGE_BYTES]);
 	if (op->used && op->project == c->session.project)
 		ids_used(c, op->used - 1);
 	reply->m.r_loan.has_quota = true;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "hint-server/catalog/loans.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
 #include "tests/sim/faults/faults.h"
@@ -366,6 +367,71 @@ void scenario_j3_heir(struct cluster *c)
 	iobuf_put(c->tenants->call.out.buf);
 	projects_watch(c, 3 * NSEC_SEC);
 	expect_full(c, p, 1);
+	stage_expect(c, act(heir, image, VOL_CLOSE, 0, 0, 0) == 0, "close");
+	end(c);
+}
+
+void shape_j3_partial(struct shape *s)
+{
+	shape_j3(s);
+	s->cores_per_site = 2;
+	s->recover_after = 0;
+	s->exceptions_max = 0;
+}
+
+/* Cuts `n` off from the core servers in sites 1 and 2 that do not have the file's attribute record. */
+static void cut_from_blocks(struct node *n, uint64_t ino, bool cut)
+{
+	struct cluster *c = n->c;
+	struct catalog_layout file;
+	struct catalog_inode i;
+	server_id_t attr[SLOTS];
+
+	stage_expect(c, catalog_inode(catalog(c), ino, &i) && catalog_layout(catalog(c), &i, &file) &&
+	                map_place(file.map, file.site, ino, BLOCK_ATTR, attr) == 0, "the file has a place");
+	for (unsigned k = 0; k < SLOTS; k++)
+		for (unsigned core = 0; core < 2 && (file.site[k] == 1 || file.site[k] == 2); core++)
+			if (stage_core(c, file.site[k], core)->id != attr[k])
+				stage_cut(c, n->id, stage_core(c, file.site[k], core)->id, cut);
+}
+
+/* A writer that does not reach site 3 syncs a large file, and dies before it can report the end of it. Another
+ * writer fills the quota, and keeps asking for more. The file's next host reaches no copy of some blocks. */
+void scenario_j3_partial(struct cluster *c)
+{
+	struct node *heir = stage_access(c, 2), *dying;
+	struct vol_req image = {.op = VOL_OPEN};
+	const struct tenant_writer *w;
+	project_t p;
+
+	tenants_begin(c, 17);
+	p = tenants_create(c, "geo", QUOTA);
+	dying = tenants_join(c, 0, p, "geo");
+	w = &c->tenants->writer[dying->index];
+	for (unsigned core = 0; core < 2; core++)
+		stage_cut(c, dying->id, stage_core(c, 3, core)->id, true);
+	tenants_write(dying, ENDLESS, false);
+	while (!c->w.failed && w->pages < QUOTA_PAGES * 2 / 3)
+		stage_wait(c, NSEC_MSEC);
+	stage_drop(c, MSG_TYPE_op_usage, dying->id, 0);
+	projects_watch(c, NSEC_SEC / 2);
+	stage_expect(c, projects_stored(c, p) > usage(c, p).pages, "the end of the file is not reported");
+	tenants_leave(dying);
+	tenants_write(tenants_join(c, 1, p, "geo"), ENDLESS, false);
+	projects_watch(c, 5 * NSEC_SEC);
+	stage_expect(c, c->tenants->writer[cluster_member(c, 1)->index].refused, "the quota is reached");
+
+	image.ino = c->tenants->file[w->file].ino;
+	cut_from_blocks(heir, image.ino, true);
+	image.handle = tenants_call(heir, image)->out_handle;
+	stage_expect(c, act(heir, image, VOL_GETATTR, 0, 0, 0) == 0, "the file is taken over");
+	projects_watch(c, 3 * NSEC_SEC);
+
+	cut_from_blocks(heir, image.ino, false);
+	projects_watch(c, 8 * NSEC_SEC);
+	stage_expect(c, usage(c, p).pages >= projects_stored(c, p) &&
+	                usage(c, p).pages + catalog_lent(catalog(c), p) <= QUOTA_PAGES,
+	             "a full recovery counts the file, and frees the loan");
 	stage_expect(c, act(heir, image, VOL_CLOSE, 0, 0, 0) == 0, "close");
 	end(c);
 }
