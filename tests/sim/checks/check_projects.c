@@ -25,9 +25,9 @@ static bool in_sites(uint64_t sites, unsigned site)
 	return sites >> (site - 1) & 1;
 }
 
-struct count {              /* of a file in one site */
-	uint64_t all, once; /* pages of all copies; of the largest copy of each block */
-	uint32_t most[BLOCKS_MAX];
+struct count {                     /* of a file in one site */
+	uint64_t all;              /* pages of all copies */
+	uint32_t most[BLOCKS_MAX]; /* of the largest copy of each block */
 };
 
 static bool add_pages(void *ctx, uint64_t block, const struct store_block *b)
@@ -38,7 +38,6 @@ static bool add_pages(void *ctx, uint64_t block, const struct store_block *b)
 		return true;
 	CHECK(block < BLOCKS_MAX);
 	n->all += b->pages;
-	n->once += b->pages - MIN(b->pages, n->most[block]);
 	n->most[block] = MAX(n->most[block], b->pages);
 	return true;
 }
@@ -53,23 +52,33 @@ static struct count count_pages(struct cluster *c, uint64_t ino, unsigned site)
 	return count;
 }
 
+/* The pages that two sites have. One stale replica may keep what a recovery has discarded, and that replica
+ * can be in another site for each block. */
+static uint64_t stored_twice(struct cluster *c, uint64_t ino)
+{
+	uint32_t most[BLOCKS_MAX] = {0}, second[BLOCKS_MAX] = {0};
+	uint64_t sum = 0;
+
+	for (unsigned s = 1; s <= c->shape.sites; s++) {
+		const struct count site = count_pages(c, ino, s);
+
+		for (unsigned b = 0; b < BLOCKS_MAX; b++) {
+			second[b] = MAX(second[b], MIN(most[b], site.most[b]));
+			most[b] = MAX(most[b], site.most[b]);
+		}
+	}
+	for (unsigned b = 0; b < BLOCKS_MAX; b++)
+		sum += second[b];
+	return sum;
+}
+
 uint64_t projects_stored(struct cluster *c, project_t project)
 {
 	uint64_t sum = 0;
 
-	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++) {
-		uint64_t most = 0, second = 0;
-
-		if (f->removed || file_project(f->ino) != project)
-			continue;
-		for (unsigned s = 1; s <= c->shape.sites; s++) {
-			const uint64_t pages = count_pages(c, f->ino, s).once;
-
-			second = MAX(second, MIN(most, pages));
-			most = MAX(most, pages);
-		}
-		sum += MAX(second, f->synced);
-	}
+	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++)
+		if (!f->removed && file_project(f->ino) == project)
+			sum += MAX(stored_twice(c, f->ino), f->synced);
 	return sum;
 }
 
