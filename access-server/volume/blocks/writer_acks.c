@@ -208,13 +208,6 @@ static bool hopeless(const struct block *b)
 	return !slots_contain(~(unsigned)b->ahead, f->blocks.usual | file_counted(f)) || b->stuck;
 }
 
-/* Trap A4: without a session the file may have left this server, which then deletes its seal and can take the
- * first write of a block. That answer counts only when the lease is certain again; the record is resent. */
-static bool may_have_left(const struct block *b)
-{
-	return b->records && version_eq(b->records->before, VERSION_NONE) && file_lease_in_doubt(b->f);
-}
-
 static void on_reply(struct block *b, unsigned i, const struct msg *m)
 {
 	const struct msg_write_reply *r = &m->write_reply;
@@ -222,7 +215,9 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 	struct volume *v = f->v;
 
 	peer_answered(v, m, r->status);
-	if (r->status == STATUS_OK && may_have_left(b))
+	/* Trap A4: without a session the file may have left this server, which has then deleted its seal and
+	 * takes writes again. So no answer counts until the lease is certain; the record is resent. */
+	if (r->status == STATUS_OK && file_lease_in_doubt(f))
 		return;
 	if (r->status == STATUS_OK) {
 		peer_wrote(v, m->src, r);
