@@ -7,7 +7,7 @@ dc_library(dc_catalog
 	local/op_durability.c local/op_log.c
 	placement/op_accept_loss.c placement/op_balance.c placement/op_drain.c placement/op_move.c
 	placement/op_policy.c placement/op_quorums.c placement/op_reshape.c placement/op_site.c
-	placement/op_class.c placement/op_rebuild.c placement/rebalance.c placement/refill.c
+	placement/op_class.c placement/op_rebuild.c placement/rebalance.c placement/refill.c placement/uncompared.c
 	leases/locks.c leases/markers.c leases/op_lease.c leases/op_lock.c leases/op_turn.c
 	leases/reclaimable_locks.c leases/uses.c
 	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c

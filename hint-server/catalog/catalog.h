@@ -402,8 +402,9 @@ struct catalog_layout {
 };
 
 bool catalog_layout(struct catalog *c, const struct catalog_inode *i, struct catalog_layout *out);
-/* True if the stale map names the server, and it got a new disk after the file was made. */
+/* True if the file marks the server as out of sync, and it got a new disk after the file was made. */
 bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id);
+unsigned catalog_new_disk_slots(struct catalog *c, uint64_t ino); /* those in the sites of such servers */
 
 bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out);
 /* True if the operator has accepted that some of the file is lost. *epoch: since when it is recovered that

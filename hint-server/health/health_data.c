@@ -1,9 +1,12 @@
 /* Problems of the stored data: replicas that lag, space, sites, and where files lie. */
 #include "common/base/mem.h"
 #include "common/topology/classes.h"
+#include "hint-server/catalog/uncompared.h"
 #include "hint-server/health/health.h"
 
 #include <stdio.h>
+
+#define UNCOMPARED_NAMED_MAX 8 /* files */
 
 #define NEARLY_FULL_PART 20 /* less than one part in so many is left */
 #define LOW_PART 10
@@ -130,6 +133,25 @@ static void judge_files(struct cluster_status *status, bool three)
 		            .detail = three ? "two of three disks" : "the disks that had the newest data");
 }
 
+static void judge_uncompared(struct hint *h, struct cluster_status *status, unsigned files_max)
+{
+	char path[HEALTH_PATH_BYTES], *paths = NULL;
+	uint64_t ino = 0, n = 0;
+
+	while (status->files_stale && files_max-- > 0 && catalog_repair_next(h->catalog, ino, &ino)) {
+		char *before = paths;
+
+		if (!catalog_is_uncompared(h->catalog, ino) || ++n > UNCOMPARED_NAMED_MAX + 1)
+			continue;
+		paths = mem_printf("%s%s%s", before ? before : "", before ? ", " : "",
+		                   n > UNCOMPARED_NAMED_MAX ? "and others" : health_path(h, ino, path));
+		mem_free(before);
+	}
+	if (n)
+		PROBLEM_ADD(status, FILES_UNCOMPARED, .n = n, .detail = paths);
+	mem_free(paths);
+}
+
 /* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
 static void count_crowded_briefly(struct hint *h, struct cluster_status *status, unsigned files_max,
                                   struct catalog_crowded *out)
@@ -177,5 +199,6 @@ void health_judge_data(struct hint *h, struct cluster_status *status, unsigned f
 	judge_space(h, status);
 	judge_sites(h, status);
 	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= SITES_WANTED);
+	judge_uncompared(h, status, files_max);
 	judge_placement(h, status, files_max);
 }

@@ -638,10 +638,12 @@ bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_m
 
 	if (!fill_ready(f) || f->blocks.unclean)
 		return false;
-	/* A new place begins without the gaps that replicas had at the old one. */
+	/* A new place begins without the gaps that replicas had at the old one. But a catalog that may accept
+	 * the release without its move has to hear of the gaps of both places (trap A4). */
 	if (fill->plan.fitted)
 		stale_fini(stale);
-	else if (f->repair.to_move.from != f->repair.to_move.to)
+	else if (f->repair.to_move.from != f->repair.to_move.to &&
+	         f->v->env->levels.cluster >= LEVEL_MOVE_REFUSED)
 		stale_clear(stale, 0, BLOCK_ATTR, fill->plan.k);
 	for (unsigned i = 0; i < fill->targets; i++) {
 		if (lacks(f, &fill->target[i], stale))

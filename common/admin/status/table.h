@@ -260,6 +260,10 @@
 	  "{n} {file|files} lost {detail}", \
 	  "bring a lost disk back; if that is impossible, distcloud file recover PATH says what is " \
 	  "left") \
+	X(FILES_UNCOMPARED, "files-uncompared", ERROR, DATA, \
+	  "{n} {file has|files have} a replica that may have missed a write during a move: {detail}", \
+	  "start the core servers that are down; that replica serves no read until the repair has " \
+	  "compared it") \
 	X(STALL_LOST_PAGE, "stall-lost-page", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: a page of it is bad on every replica in reach", \
 	  "start core servers that are down; otherwise replace the file from a backup, delete it, or " \

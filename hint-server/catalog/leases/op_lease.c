@@ -233,7 +233,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
-	if (reshapes(c, op) && reshape_refused(c, &i, op)) {
+	if (reshapes(c, op) ? reshape_refused(c, &i, op)
+	                    : moves(op) && move_release_refused(c, &i, op, &stale)) {
 		stale_fini(&stale);
 		return STATUS_MOVED;
 	}

@@ -7,10 +7,15 @@
  * majority before it acknowledged. Requests for a replica that came to another site carry the number of its
  * move: what servers there have of the file from earlier counts for nothing until a holder has made it whole.
  *
+ * Such a release need not say what lags at the old place. So if the replica cannot move any more, the release
+ * is refused, and the holder sends an ordinary one.
+ *
  * op_move is for changes that need no copy: another map by which every replica lies where it lay, and
  * another home. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+
+#include "common/base/trace.h"
 
 #include <sys/stat.h>
 
@@ -69,23 +74,19 @@ static bool can_place(struct catalog *c, const struct inode *i, const struct map
 }
 
 /* True if another replica than k is stale or will be, or one in its site. */
-static bool others_lag(struct catalog *c, const struct inode *i, int k)
+static bool others_lag(struct catalog *c, const struct inode *i, int k, const struct stale_map *stale)
 {
-	struct stale_map stale;
 	struct stale_run run;
 	const uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
 	const unsigned here = slots_in_site(sites, sites[k]);
 	const unsigned refilled = here == 1u << k ? (unsigned)INO_REFILL_0 << k : 0;
 	bool lag = catalog_refilling(c) || i->flags & INO_REFILL & ~refilled;
 
-	stale_init(&stale);
-	(void)catalog_stale(c, i->ino, &stale);
-	for (uint64_t at = 0; !lag && stale_next(&stale, at, &run); at = run.last + 1) {
+	for (uint64_t at = 0; !lag && stale_next(stale, at, &run); at = run.last + 1) {
 		lag = run.mask & ~here || __builtin_popcount(run.mask) != 1;
 		if (run.last == BLOCK_ATTR)
 			break;
 	}
-	stale_fini(&stale);
 	return lag;
 }
 
@@ -156,8 +157,29 @@ enum status op_move(struct catalog *c, const struct msg *m, struct catalog_reply
 	return k == 0 && t > 0 && map->version == i.map ? change_home(c, &i, t) : STATUS_INVALID;
 }
 
-/* The release says what the replica lacks at its new place. At the old one, where it stays, that is not
- * known: recovery has to find out. */
+static bool can_move(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
+                     const struct stale_map *stale)
+{
+	const uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
+	const struct map *map = map_cached(c, op->map);
+	const int k = replica_in(sites, op->from), t = replica_in(sites, op->move_to);
+
+	if (map && map->version >= i->map && k >= 0 && (t < 0 || t == k) && op->move_to != 0 &&
+	    MAX(i->moved0, MAX(i->moved1, i->moved2)) < UINT32_MAX && inode_in_use(c, i) &&
+	    inode_is(i, S_IFREG) && (op->from == op->move_to || sites_distinct(sites)) &&
+	    can_place(c, i, map, k, op->move_to) && !others_lag(c, i, k, stale))
+		return true;
+	TRACE("catalog.move_refused file from to", i->ino, op->from, op->move_to, 0);
+	return false;
+}
+
+bool move_release_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
+                          const struct stale_map *stale)
+{
+	return catalog_level(c) >= LEVEL_MOVE_REFUSED && !can_move(c, i, op, stale);
+}
+
+/* Below LEVEL_MOVE_REFUSED the release is accepted, and the replica that stays is flagged (uncompared.c). */
 static void stays(struct inode *i, const uint16_t sites[SLOTS], const struct msg_op_release *op)
 {
 	for (unsigned k = 0; k < SITES_WANTED && op->move_to != op->from; k++)
@@ -168,21 +190,23 @@ static void stays(struct inode *i, const uint16_t sites[SLOTS], const struct msg
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op)
 {
 	const uint16_t sites[SLOTS] = {i->site0, i->site1, i->site2};
-	uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
-	const struct map *map = map_cached(c, op->map);
-	int k = replica_in(sites, op->from), t = replica_in(sites, op->move_to);
+	const uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
+	const int k = replica_in(sites, op->from);
+	struct stale_map stale;
+	bool moves;
 
-	if (!map || map->version < i->map || k < 0 || (t >= 0 && t != k) || op->move_to == 0 ||
-	    last == UINT32_MAX || !inode_in_use(c, i) || !inode_is(i, S_IFREG) ||
-	    (op->from != op->move_to && !sites_distinct(sites)) ||
-	    !can_place(c, i, map, k, op->move_to) || others_lag(c, i, k)) {
+	stale_init(&stale);
+	(void)catalog_stale(c, i->ino, &stale);
+	moves = can_move(c, i, op, &stale);
+	stale_fini(&stale);
+	if (!moves) {
 		stays(i, sites, op);
 		return;
 	}
 	*site_of_slot(i, k) = op->move_to;
-	if (t < 0) {
+	if (op->move_to != op->from) {
 		*moves_of_slot(i, k) = last + 1;
 		i->flags &= (uint16_t)~(INO_REFILL_0 << k); /* the flag was about a disk that it has left */
 	}
-	inode_set_map(c, i, map->version);
+	inode_set_map(c, i, op->map);
 }

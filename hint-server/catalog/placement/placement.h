@@ -43,6 +43,9 @@ void inode_set_map(struct catalog *c, struct inode *i, uint64_t version); /* op_
 /* For a release with SITE_FITTED. The caller stores the inode (op_reshape.c). */
 bool reshape_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op);
 void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
+/* True if a release with this stale map cannot carry out its move (op_move.c). */
+bool move_release_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
+                          const struct stale_map *stale);
 /* Moves the replica as the release says, if that is possible. The caller stores the inode (op_move.c). */
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
 /* True if the core server that asks may delete some of an existing file: question and answer of q_files. */
@@ -71,6 +74,7 @@ void refill_sweep(struct catalog *c);
 /* Moves the flags for new disks into the stale map, as far as it has room: nobody holds the file. */
 void refill_apply(struct catalog *c, struct inode *i);
 void refill_keep(struct catalog *c, struct inode *i); /* for a holder who does not know of the new disk */
+bool refill_has_new_disk(struct catalog *c, const struct inode *i, unsigned k); /* the site of slot k */
 bool refill_wanted(struct catalog *c, const struct inode *i); /* one of three sites is stale as a whole */
 /* Before a holder's stale map replaces the stored one: adds the servers with new disks that only this one
  * has. */

@@ -85,17 +85,34 @@ static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_ma
 		i->flags |= INO_UNCLEAN;
 }
 
-/* A flag may also stand for a replica that only lagged. That one helps a recovery, and is not given up. */
-static bool may_leave_one(struct catalog *c, const struct inode *i, unsigned k)
+bool refill_has_new_disk(struct catalog *c, const struct inode *i, unsigned k)
 {
 	const struct map *map = map_cached(c, i->map);
 
-	if (catalog_level(c) < LEVEL_ONE_COPY || i->flags & INO_QUORUMS)
-		return false;
 	for (unsigned s = 0; map && s < map->servers; s++)
 		if (map->server[s].site == INODE_SITES(i)[k] && is_newer(c, map->server[s].id, i->ino))
 			return true;
 	return false;
+}
+
+unsigned catalog_new_disk_slots(struct catalog *c, uint64_t ino)
+{
+	unsigned slots = 0;
+	struct inode i;
+
+	for (unsigned k = 0; k < SITES_WANTED && inode_load(c, ino, &i); k++)
+		if (refill_has_new_disk(c, &i, k))
+			slots |= slots_in_site(INODE_SLOTS(map_cached(c, i.map), &i), INODE_SITES(&i)[k]);
+	return slots;
+}
+
+/* Below LEVEL_MOVE_REFUSED a flag may also stand for a replica that only lagged, and then stays
+ * (uncompared.c). */
+static bool may_leave_one(struct catalog *c, const struct inode *i, unsigned k)
+{
+	if (catalog_level(c) < LEVEL_ONE_COPY || i->flags & INO_QUORUMS)
+		return false;
+	return catalog_level(c) >= LEVEL_MOVE_REFUSED || refill_has_new_disk(c, i, k);
 }
 
 static bool mark_slot(struct catalog *c, const struct inode *i, struct stale_map *stale, unsigned k)
@@ -168,7 +185,8 @@ void refill_keep(struct catalog *c, struct inode *i)
 	stale_init(&stale);
 	(void)catalog_stale(c, i->ino, &stale);
 	for (unsigned k = 0; k < SITES_WANTED; k++)
-		if (stale_whole(&stale, k))
+		if (stale_whole(&stale, k) &&
+		    (catalog_level(c) < LEVEL_MOVE_REFUSED || refill_has_new_disk(c, i, k)))
 			i->flags |= (uint8_t)(INO_REFILL_0 << k);
 	for (unsigned k = 0; k < stale.servers_n; k++)
 		if (is_newer(c, stale.servers[k], i->ino) && server_load(c, stale.servers[k], &s))

@@ -11,6 +11,7 @@
  * together at most a tenth of the leader's time. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "hint-server/catalog/uncompared.h"
 #include "hint-server/quorum/state.h"
 
 #define SCAN_MAX 1024
@@ -237,12 +238,13 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 }
 
 /* While another replica lags too, a holder cannot give the file back clean, and the catalog keeps its flag for
- * the new disk. Only a repair ends that, and a recall stops it. So each further holder gets twice as long. */
+ * the new disk. Only a repair ends that, and a recall stops it. So each further holder gets twice as long.
+ * The same holds for the flag of a replica that has to be compared. */
 static bool leaves_alone(struct hint *h, const struct catalog_inode *i)
 {
 	struct recoverer **all = &h->leader->jobs.repairs.recoverers, *r;
 
-	if (!i->recovering)
+	if (!i->recovering && !catalog_is_uncompared(h->catalog, i->fields.ino))
 		return false;
 	HASH_FIND(hh, *all, &i->fields.ino, sizeof(r->ino), r);
 	if (!r) {

@@ -11,6 +11,7 @@
 #include "common/base/mem.h"
 #include "common/wire/catalog_requests.h"
 #include "common/wire/scope.h"
+#include "hint-server/catalog/uncompared.h"
 #include "hint-server/quorum/requests/private.h"
 
 #define COMMAND_BYTES_MAX (3u << 20)
@@ -62,11 +63,37 @@ static void request_free(struct hint *h, struct request *r)
 	mem_free(r);
 }
 
+/* No grant lets a replica serve reads that may have missed writes (catalog/placement/uncompared.c). */
+static void relay_grant(struct hint *h, struct msg *reply, const struct msg *request)
+{
+	enum catalog_uncompared marked = UNCOMPARED_NONE;
+	struct msg grant = *reply;
+	struct msg_r_lease *l = &grant.r_lease;
+	struct stale_map stale;
+	uint8_t *runs = NULL;
+
+	stale_init(&stale);
+	if (l->status == STATUS_OK && l->state & INODE_STALE && !l->recover)
+		marked = catalog_mark_uncompared(h->catalog, l->ino, &stale);
+	if (marked == UNCOMPARED_IN_PART && l->granted == LEASE_EXCLUSIVE) {
+		l->recover = RECOVER;
+	} else if (marked != UNCOMPARED_NONE) {
+		runs = mem_new(stale_encoded_bytes(&stale) + 1);
+		stale_encode(&stale, runs);
+		l->stale = (struct span){runs, (uint32_t)stale_encoded_bytes(&stale)};
+	}
+	relay_reply(h, &grant, request);
+	mem_free(runs);
+	stale_fini(&stale);
+}
+
 void request_finish(struct hint *h, struct request *r, struct msg *reply)
 {
 	bool change = msg_is_change(r->m.type);
 
-	if (reply && reply->type && !r->own)
+	if (reply && reply->type == MSG_TYPE_r_lease && r->m.type == MSG_TYPE_op_lease && !r->own)
+		relay_grant(h, reply, &r->m);
+	else if (reply && reply->type && !r->own)
 		relay_reply(h, reply, &r->m);
 	request_free(h, r);
 	if (change)
