@@ -42,6 +42,7 @@ struct copy {
 	uint8_t spare;                 /* bits: replicas that are asked for pages that are bad at the source */
 	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
 	                                * all spares were asked and none has more than the source */
+	bool completes_quorum;         /* ... even where the target can read its own, since a quorum needs it */
 	void (*done)(struct copy *c, enum copy_result result); /* has to call copy_free() */
 	void (*eased)(struct copy *c); /* optional: its charge has fallen, so another copy may begin */
 	void *ctx;

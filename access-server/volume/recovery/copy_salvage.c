@@ -6,7 +6,11 @@
  * If nobody has the page it is lost: the target gets the checksum without the bytes, if the caller allows
  * that, so that nothing old is read there (P3, P7). A page is not lost while a replica has not been asked,
  * or has a newer version of the block: a write of a part of the page merged the rest of it into that
- * version. */
+ * version.
+ *
+ * A lost page does not replace a readable one. The target's page is of another version, and must not be served.
+ * But after a write to a part of the page, it is the last copy of the rest. So the copy fails, and that replica
+ * stays stale until the page is written again, or until a flush or a recovery has no quorum without it. */
 #include "access-server/volume/recovery/copy.h"
 
 static bool any(const struct copy *c, enum page_state state)
@@ -24,17 +28,70 @@ void copy_note_lost(const struct copy *c)
 			unreadable_add(c->f, c->no, p);
 }
 
-/* True if the target may have refused a write to this page that a spare replica has taken. That replica is then
- * the source to take. */
-static bool taken_elsewhere(const struct copy *c, uint32_t p)
+/* True if this holder has written to the page since the source's version. */
+static bool written_since(const struct copy *c, uint32_t p)
 {
-	const struct block *b = c->whole && c->newer ? block_find(c->f, c->no) : NULL;
+	const struct block *b = block_find(c->f, c->no);
 
 	for (const struct record *r = b ? b->records : NULL; r; r = r->next)
 		if (version_cmp(r->version, c->at) > 0 && r->off < (p + 1) * PAGE_BYTES &&
 		    r->off + r->len > p * PAGE_BYTES)
 			return true;
 	return false;
+}
+
+/* True if the target may have refused a write to this page that a spare replica has taken. That replica is then
+ * the source to take. */
+static bool taken_elsewhere(const struct copy *c, uint32_t p)
+{
+	return c->whole && c->newer && written_since(c, p);
+}
+
+/* A flush does not wait for a replica that is away and can only have the source's page: that one keeps it. */
+static bool waits_for_unasked(const struct copy *c)
+{
+	if (!c->completes_quorum || c->f->recovery.run)
+		return c->unasked;
+	for (uint32_t p = c->first; p < c->first + c->pages; p++)
+		if (c->page[p] == PAGE_BAD && written_since(c, p))
+			return c->unasked;
+	return false;
+}
+
+static void probe_target(struct copy *c);
+
+static bool on_target_page(struct rpc *rpc, const struct msg *m)
+{
+	struct copy *c = rpc->ctx;
+	bool finished;
+
+	if (!copy_take(rpc, m, &finished))
+		return finished;
+	c->began = c->f->v->now;
+	c->page_at++;
+	if (m->read_reply.status == STATUS_BAD_PAGE)
+		probe_target(c);
+	else
+		copy_end(c, COPY_BAD);
+	return true;
+}
+
+/* Reads the next page of the target that a lost one would replace. Installs if all of them are bad too. */
+static void probe_target(struct copy *c)
+{
+	const struct span present = {c->present[TARGET], DIV_UP(block_len(c->f, c->no) / PAGE_BYTES, 8)};
+	struct msg m;
+
+	while (c->page_at < c->first + c->pages &&
+	       (c->page[c->page_at] != PAGE_BAD || !bit_get(present, c->page_at)))
+		c->page_at++;
+	if (c->page_at == c->first + c->pages || c->completes_quorum) {
+		copy_install(c);
+		return;
+	}
+	m = copy_request(c, c->to, READ_REPAIR, c->page_at, 1);
+	m.read.at = 0; /* a snapshot's state is installed over the live pages, too */
+	c->rpc = file_rpc(c->f, &m, on_target_page, c, 0);
 }
 
 /* All spare replicas were asked. */
@@ -44,10 +101,11 @@ static void bad_pages_end(struct copy *c)
 		if (c->page[p] == PAGE_BAD && c->comparable && copy_same_sum(c, p) && !taken_elsewhere(c, p))
 			c->page[p] = PAGE_KEPT;
 	c->bad = !c->newer && (any(c, PAGE_BAD) || any(c, PAGE_KEPT));
-	if (any(c, PAGE_BAD) && (!c->may_lose || c->unasked || c->newer))
+	c->page_at = c->first;
+	if (any(c, PAGE_BAD) && (!c->may_lose || waits_for_unasked(c) || c->newer))
 		copy_end(c, COPY_BAD);
 	else
-		copy_install(c);
+		probe_target(c);
 }
 
 static void spare_next(struct copy *c);

@@ -28,11 +28,11 @@ static struct rec_entry entry_at(const struct rec_server *s, uint64_t no)
 	return e ? *e : (struct rec_entry){no, {s->closed, VERSION_NONE}, true, 0};
 }
 
-/* A replica whose own version was passed over can still take the winner. With fewer than three sites the others
- * may contain no quorum without it. */
-static unsigned takers(const struct recovery *r, const struct rec_block *rb)
+/* A replica whose own version was passed over can still take the winner. The others may contain no quorum
+ * without it. */
+static unsigned takers(const struct rec_block *rb)
 {
-	return rb->known | (file_list_varies(r->f) ? rb->unreadable : 0);
+	return rb->known | rb->unreadable;
 }
 
 static void judge(struct recovery *r, struct rec_block *rb)
@@ -57,7 +57,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 		}
 		first = false;
 	}
-	rb->waits = !rec_decides(r->f, takers(r, rb)) ||
+	rb->waits = !rec_decides(r->f, takers(rb)) ||
 	            (rb->no == BLOCK_LOG && !rec_log_decides(r, rb->known | rb->unreadable));
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
 	 * sent. */
@@ -93,6 +93,8 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 
 	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
+	if (rb->known == rb->good) /* no other version is left */
+		return false;
 	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good))
 		return false;
 	r->attr_doubt = r->attr_doubt || !enough_known(r, rb);
@@ -101,8 +103,22 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 	return true;
 }
 
+/* The same after a higher version was passed over. That one includes it, so it may have been flushed. With
+ * every replica here, waiting tells no more: the highest version wins after all, and its page is lost. */
+static bool loses_page(struct recovery *r, struct rec_block *rb, unsigned from)
+{
+	const bool tells = rb->no == BLOCK_ATTR ? r->f->recovery.attr_wait_all : takers(rb) == file_slots(r->f);
+
+	if (!rb->unreadable || !tells || rb->no == BLOCK_LOG)
+		return false;
+	rb->also_bad = rb->unreadable | 1u << from;
+	rb->unreadable = 0;
+	judge(r, rb);
+	return true;
+}
+
 /* The same if another server is missing: the block is not closed, and gives errors until a recovery with all
- * three servers. The rest of the file can be used. */
+ * three servers. The rest of the file can be used. If the missing one has a new disk, the operator decides. */
 static bool refused(struct recovery *r, struct rec_block *rb)
 {
 	if (rb->no == BLOCK_LOG) {
@@ -133,16 +149,18 @@ static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 {
 	if (rb->waits)
 		return false;
-	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, takers(r, rb)));
+	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, takers(rb)));
 }
 
 /* A slot that completes a quorum, or else any of a quorum that is here. */
 static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
-	const unsigned lacking = takers(r, rb) & ~rb->good;
+	const unsigned lacking = takers(rb) & ~rb->good;
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
+	if (lacking & rb->also_bad) /* another one may have the last readable page */
+		return (unsigned)__builtin_ctz(lacking & rb->also_bad);
 	for (unsigned to = 0; to < SLOTS; to++)
 		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
 			return to;
@@ -158,9 +176,11 @@ static void on_bad(struct recovery *r, struct rec_block *rb, const struct copy *
 	vol_log(r->f->v, "volume.bad_page",
 		"file=%" PRIu64 " block=%" PRIu64 " server=%u: bad page in recovery",
 		r->f->ino, c->no, c->server[c->from]);
-	if (others)
+	if (c->bad && rec_holds(r->f, rb->good))
+		rb->must &= ~(1u << c->to); /* it becomes an exception after all */
+	else if (others)
 		rb->source = (unsigned)__builtin_ctz(others);
-	else if (passed_over(r, rb, c->from) || refused(r, rb))
+	else if (!rb->also_bad && (passed_over(r, rb, c->from) || loses_page(r, rb, c->from) || refused(r, rb)))
 		rec_progress(r);
 }
 
@@ -177,7 +197,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 		rec_progress(r);
 	} else if (result == COPY_BAD && copy_missing(r, rb)) {
 		on_bad(r, rb, c);
-		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from) {
+		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from && !rb->also_bad) {
 			rec_attr_wait(r);
 			return;
 		}
@@ -226,7 +246,9 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	 * and an unreadable page may be lost. If only one has it, it may be an unsynced write: then old pages
 	 * are kept as long as that is uncertain. */
 	c->spare = (uint8_t)(file_slots(r->f) & ~(1u << c->from | 1u << c->to));
-	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good);
+	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good) || rb->also_bad;
+	c->completes_quorum = !r->only_usual || !slots_contain(rb->good, file_listed(r->f));
+	c->completes_quorum &= !rec_holds(r->f, rb->good);
 	if (rb->no == BLOCK_LOG) /* reading it fails then */
 		c->may_lose = r->f->recovery.accept;
 	if (rb->no == BLOCK_LOG && c->may_lose) /* the operator has given up those that are away */

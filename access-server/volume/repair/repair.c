@@ -237,6 +237,41 @@ static bool copying(const struct repair *r, uint64_t no)
 	return false;
 }
 
+/* Those slots of `mask` whose servers are neither down nor have lately refused to serve. */
+static unsigned slots_well(struct file *f, uint64_t no, unsigned mask)
+{
+	server_id_t server[SLOTS];
+
+	if (!file_place(f, no, server))
+		return 0;
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (mask >> i & 1 && (!server[i] || peer_unwell(f->v, server[i])))
+			mask &= ~(1u << i);
+	return mask;
+}
+
+static bool write_waits_in(const struct file *f, uint64_t no)
+{
+	const uint64_t bytes = file_block_bytes(f);
+
+	for (struct vol_req *req = f->v->blocks.unpromised; req; req = rs(req)->next) {
+		const uint64_t off = req->flags & VOL_F_APPEND ? f->inode.current.size : req->off;
+
+		if (rs(req)->f == f && off / bytes <= no && no * bytes < off + req->data.len)
+			return true;
+	}
+	return false;
+}
+
+/* True if a write to the block cannot be flushed before a stale replica is repaired. */
+static bool lacks_quorum(struct file *f, const struct block *b)
+{
+	if (!b || (!b->unflushed && !write_waits_in(f, b->no)))
+		return false;
+	return !slots_contain(slots_well(f, b->no, file_slots(f) & ~(unsigned)block_stale(f, b)),
+	                      file_counted(f));
+}
+
 static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority priority)
 {
 	struct file *f = r->f;
@@ -268,25 +303,13 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 		lag_set_bad(b, to, false);
 	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << to));
 	c->may_lose = true;
+	c->completes_quorum = lacks_quorum(f, b);
 	c->done = repair_on_copied;
 	c->eased = on_eased;
 	DL_APPEND(r->copies, c);
 	r->n++;
 	copy_start(c);
 	return true;
-}
-
-/* Those slots of `mask` whose servers are neither down nor have lately refused to serve. */
-static unsigned slots_well(struct file *f, uint64_t no, unsigned mask)
-{
-	server_id_t server[SLOTS];
-
-	if (!file_place(f, no, server))
-		return 0;
-	for (unsigned i = 0; i < SLOTS; i++)
-		if (mask >> i & 1 && (!server[i] || peer_unwell(f->v, server[i])))
-			mask &= ~(1u << i);
-	return mask;
 }
 
 static bool copy_to_first(struct repair *r, uint64_t no, unsigned mask, enum priority priority)

@@ -272,7 +272,24 @@ Test(volume_recovery, goes_on_with_what_the_catalog_was_told)
 	cr_assert_eq(stat->attr.size, 4096);
 }
 
-/* ... also when one has a new disk, and the last one an older record. */
+static void attr_is_copied(server_id_t from, server_id_t to, struct version version)
+{
+	static const uint8_t no_page[1];
+	struct msg r = {.type = MSG_TYPE_read_reply}, *q;
+
+	attr_is_bad(to);
+	cr_assert(q = asked(MSG_TYPE_read, from), "%s", w.trace);
+	r.read_reply = (struct msg_read_reply){.file = INO, .block = BLOCK_ATTR, .len = 4096,
+	                                       .version = version, .present = {no_page, sizeof(no_page)}};
+	answer(q, &r);
+	settle();
+	cr_assert(q = asked(MSG_TYPE_install, to), "%s", w.trace);
+	r = (struct msg){.type = MSG_TYPE_install_reply, .install_reply = {.file = INO, .block = BLOCK_ATTR}};
+	answer(q, &r);
+	settle();
+}
+
+/* ... also when one has a new disk, and the last one an older record. A quorum has that before it closes. */
 Test(volume_recovery, cuts_off_nothing_that_a_lost_record_may_have_told)
 {
 	uint64_t h = opened();
@@ -291,6 +308,7 @@ Test(volume_recovery, cuts_off_nothing_that_a_lost_record_may_have_told)
 		attr_is_bad(11);
 		attr_is_bad(11);
 	}
+	attr_is_copied(21, 11, (struct version){1, 3});
 	closed(11);
 	closed(21);
 	stat = op(VOL_GETATTR, 0);

@@ -225,6 +225,7 @@ void scenario_p7_kept(struct cluster *c)
 {
 	server_id_t back = cluster_core_id(1, 0), behind = cluster_core_id(2, 0);
 	struct client *a = stage_start_written(c, 16);
+	struct vol_stats s;
 
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_cut(c, cluster_access_id(1), behind, true);
@@ -246,6 +247,8 @@ void scenario_p7_kept(struct cluster *c)
 	stage_lift(c);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, stage_read(a, 1, 0, 16) == 0, "A reads everything");
+	vol_get_stats(stage_access(c, 1)->volume, &s);
+	stage_expect(c, s.lost_pages == 0, "the page is not reported as lost");
 	stage_end(c);
 }
 
