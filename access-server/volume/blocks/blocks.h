@@ -16,6 +16,7 @@
 #define BLOCKS_EVICTED_MAX (8u << 20)
 #define UNREADABLE_MAX 1024 /* pages that are remembered per file */
 #define REFUSED_INTENTS_MAX 64 /* one for each file; the oldest gives way */
+#define LOST_EDGES_MAX 16u     /* here too */
 #define PAGE_UNKNOWN UINT32_MAX
 
 /* A stamped file under an exclusive lease, or in its recovery (pinned.c). */
@@ -110,6 +111,12 @@ struct vol_blocks {
 	bool retrying;              /* buffer_retry() is running */
 	struct refused_intent refused[REFUSED_INTENTS_MAX];
 	unsigned next_refused;
+	struct lost_edge { /* an unreadable page that zeros were to cut short; this outlasts the lease, too */
+		uint64_t ino, no;
+		uint32_t page;
+		struct version version; /* of the block before them */
+	} lost_edge[LOST_EDGES_MAX];
+	unsigned next_lost_edge;
 };
 
 /* --- blocks.c --- */
@@ -364,6 +371,12 @@ bool unreadable_has(const struct file *f, uint64_t no, uint32_t page);
 bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end);
 void unreadable_written(struct file *f, uint64_t no, uint32_t off, uint32_t len);
 void unreadable_forget(struct file *f);
+/* Zeros that begin within an unreadable page end their lease. The next recovery has to cut off the same bytes,
+ * and would fail alike. So it is told of the page, if the block is still at that version and no server has come
+ * back. */
+void unreadable_edge_refused(const struct record *zeros);
+void unreadable_edge_recall(struct file *f, uint64_t no, struct version version);
+void unreadable_edges_forget(struct volume *v);
 void unreadable_refuses(struct file *f, struct version intent); /* a logged record, which ends this lease */
 /* True if a recovery should not replay it once more. It is tried anew when a replica is back, and before an
  * accepted loss discards it, since the page may be readable by then. */

@@ -69,6 +69,31 @@ bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end)
 	return false;
 }
 
+void unreadable_edge_refused(const struct record *zeros)
+{
+	struct file *f = zeros->b->f;
+	struct vol_blocks *all = &f->v->blocks;
+	const uint32_t page = zeros->off / PAGE_BYTES;
+
+	if (zeros->off % PAGE_BYTES && unreadable_has(f, zeros->b->no, page))
+		all->lost_edge[all->next_lost_edge++ % LOST_EDGES_MAX] =
+		    (struct lost_edge){f->ino, zeros->b->no, page, zeros->before};
+}
+
+void unreadable_edge_recall(struct file *f, uint64_t no, struct version version)
+{
+	const struct lost_edge *all = f->v->blocks.lost_edge;
+
+	for (const struct lost_edge *e = all; e < all + MIN(f->v->blocks.next_lost_edge, LOST_EDGES_MAX); e++)
+		if (e->ino == f->ino && e->no == no && version_eq(e->version, version))
+			unreadable_add(f, no, e->page);
+}
+
+void unreadable_edges_forget(struct volume *v)
+{
+	v->blocks.next_lost_edge = 0;
+}
+
 static struct refused_intent *find_refused(const struct file *f)
 {
 	for (unsigned i = 0; i < REFUSED_INTENTS_MAX; i++)

@@ -110,6 +110,8 @@ static bool on_lost_page(const struct block *b, struct version asked)
 		return false;
 	if (r->logged)
 		unreadable_refuses(b->f, asked);
+	if (r->op == WRITE_ZERO)
+		unreadable_edge_refused(r);
 	return true;
 }
 

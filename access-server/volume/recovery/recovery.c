@@ -230,6 +230,8 @@ static void zero_block(struct file *f, const struct rec_block *rb, const struct 
 		from = MAX(a->trim_from, start);
 	if (f->inode.current.size < from)
 		from = MAX(f->inode.current.size, start);
+	if (from % PAGE_BYTES)
+		unreadable_edge_recall(f, rb->no, rb->winner.version);
 	if (from % PAGE_BYTES && unreadable_has(f, rb->no, (uint32_t)(from - start) / PAGE_BYTES))
 		from = ALIGN_UP(from, PAGE_BYTES); /* it cannot be written in part */
 	zeros.off = (uint32_t)(from - start);

@@ -630,6 +630,7 @@ void repair_peer_up(struct volume *v, server_id_t peer UNUSED)
 	struct file *f;
 
 	timer_set_sooner(v, &v->repair.poll, v->now + PEER_IS_BACK);
+	unreadable_edges_forget(v);
 	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next) {
 		unreadable_forget(f); /* the server may have these pages */
 		if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n)
