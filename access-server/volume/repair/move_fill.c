@@ -234,7 +234,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 	struct file *f = c->f;
 	struct fill *fill = f->repair.fill;
 
-	copy_note_lost(c);
+	repair_note_lost(c);
 	copy_pay(c);
 	if (result == COPY_DONE)
 		repair_succeeded(f);

@@ -105,6 +105,21 @@ void repair_succeeded(struct file *f)
 	f->repair.run->success_at = f->v->now;
 }
 
+/* No program can overwrite a lost attribute record, but the holder knows what it had. Beside a new disk a
+ * repairer writes nothing, so that its death leaves the file clean (trap A8). */
+void repair_note_lost(const struct copy *c)
+{
+	struct file *f = c->f;
+
+	copy_note_lost(c);
+	if (c->no != BLOCK_ATTR || !c->bad || c->unasked || f->lease.phase != PHASE_IDLE ||
+	    f->blocks.unsynced_n || !vol_session_valid(f->v))
+		return;
+	attr_dirty(f, true);
+	if (attr_write(f))
+		file_hurry(f);
+}
+
 /* --- stale blocks --- */
 
 /* The target has the version of the source, and only needs the records since then. False: the block has to be
@@ -177,7 +192,7 @@ void repair_on_copied(struct copy *c, enum copy_result result)
 	bool again = c->whole && result != COPY_DONE, done = false;
 	struct block *b;
 
-	copy_note_lost(c);
+	repair_note_lost(c);
 	if (waits(f))
 		copy_pay(c);
 	if (result == COPY_DONE) {

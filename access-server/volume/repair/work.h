@@ -3,8 +3,11 @@
 
 #include "access-server/volume/state.h"
 
+struct copy;
+
 /* --- repair.c, repair_poll.c --- */
 void repair_succeeded(struct file *f);   /* a copy succeeded, so there is hope */
+void repair_note_lost(const struct copy *c); /* the pages that the copy has found nowhere, if any */
 void repair_poll_soon(struct volume *v); /* another file can be repaired */
 
 /* --- setback.c --- */
