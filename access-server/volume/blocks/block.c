@@ -78,7 +78,7 @@ void blocks_evict(struct volume *v)
 		struct file *f = b->f;
 
 		if ((f->blocks.learns && !keeps_evicted(f)) || f->blocks.scans || b->retain || b->lifts ||
-		    is_awaited_edge(b)) {
+		    is_awaited_edge(b) || space_waits(f)) {
 			DL_DELETE(v->blocks.clean_lru, b);
 			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;
