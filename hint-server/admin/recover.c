@@ -141,7 +141,7 @@ static const char *report(struct hint *h, struct arena *a, struct file_loss *o, 
 		return "the map that it is placed by is unknown";
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
-	empty = loss_empty_replicas(i, &stale);
+	empty = loss_empty_replicas(h, i, &stale);
 	for (unsigned k = 0; k < map->servers; k++)
 		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
 			empty |= slots_in_site(site, map->server[k].site);
@@ -180,6 +180,16 @@ static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *wh
 		return why;
 	return "only its last commits are missing, and --accept-loss is not for those: a takeover gives up "
 	       "less";
+}
+
+/* The newest version of a block has a bad page, and only a lost disk could tell whether it was flushed. The
+ * recovery then refuses the block, and with the operator's consent it goes back to the version before. */
+static bool has_refused_block(struct hint *h, const struct catalog_inode *i)
+{
+	const struct setback stall = stalls_find(h, false);
+
+	return stall.cause == SETBACK_LOST_PAGE && stall.ino == i->fields.ino &&
+	       (i->unclean || i->recovering) && catalog_new_disk_slots(h->catalog, i->fields.ino);
 }
 
 /* The snapshots and clones that read from it. */
@@ -241,7 +251,7 @@ static const char *recover(struct hint *h, struct arena *a, uint64_t ino, bool a
 	else
 		why = refusal_with_log(h, ino, report(h, a, o, &i));
 	add_dependents(h, a, &o->dependents, ino);
-	if (i.damaged)
+	if (i.damaged || ((why == two_are_whole || why == all_in_reach) && has_refused_block(h, &i)))
 		why = NULL;
 	if (why && o->has_origin && (origin = lost_origin(h, a, ino)))
 		return recover(h, a, origin, accept, out);

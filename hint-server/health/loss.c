@@ -15,13 +15,14 @@ static slot_sets_t on_old_disks(struct hint *h, const struct catalog_layout *fil
 	                  &(struct new_disks){h, ino, stale});
 }
 
-unsigned loss_empty_replicas(const struct catalog_inode *i, const struct stale_map *stale)
+/* A replica that has only missed a recovery or a move is marked in the same way, but is complete. */
+unsigned loss_empty_replicas(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale)
 {
 	unsigned empty = i->refill;
 
 	for (unsigned k = 0; k < SLOTS; k++)
 		empty |= stale_whole(stale, k) ? 1u << k : 0;
-	return empty;
+	return empty ? empty & catalog_new_disk_slots(h->catalog, i->fields.ino) : 0;
 }
 
 bool loss_next_older(const struct stale_map *stale, unsigned whole, uint64_t *at, struct stale_run *run)
@@ -71,8 +72,9 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
 		return false;
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
-	empty = loss_empty_replicas(i, &stale);
-	if (stale.servers_n > 0 && catalog_layout(h->catalog, i, &file))
+	empty = loss_empty_replicas(h, i, &stale);
+	if (catalog_layout(h->catalog, i, &file) &&
+	    (stale.servers_n > 0 || (i->quorums && sites_distinct(file.site))))
 		lost = (i->unclean || i->recovering) &&
 		       !slot_sets_meet(on_old_disks(h, &file, i->fields.ino, &stale), file.quorums);
 	else if (catalog_layout(h->catalog, i, &file) && slots_are_four(file.site))

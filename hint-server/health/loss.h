@@ -13,7 +13,8 @@ struct new_disks {
 bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 
 bool loss_is_blank(const void *ctx, server_id_t id); /* ctx: a struct new_disks */
-unsigned loss_empty_replicas(const struct catalog_inode *i, const struct stale_map *stale); /* as bits */
+unsigned loss_empty_replicas(struct hint *h, const struct catalog_inode *i,
+                             const struct stale_map *stale); /* as bits */
 /* The next run from *at on for which every replica in `whole` is stale: the others have the newest version. */
 bool loss_next_older(const struct stale_map *stale, unsigned whole, uint64_t *at, struct stale_run *run);
 /* True if the holder is away. Its session ends when somebody needs the file. */

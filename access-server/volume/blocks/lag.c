@@ -109,6 +109,20 @@ slot_sets_t lag_masks(struct file *f, uint64_t first, uint64_t last)
 	return masks;
 }
 
+bool lag_lacks_replica(struct file *f, unsigned looks)
+{
+	server_id_t server[SLOTS];
+	struct stale_run run;
+
+	for (uint64_t from = 0; looks-- > 0 && stale_next(&f->blocks.stale, from, &run); from = run.first + 1) {
+		if (file_place(f, run.first, server) && stale_mask(f, run.first, server) == SLOTS_ALL)
+			return true;
+		if (run.first == BLOCK_ATTR)
+			break;
+	}
+	return false;
+}
+
 static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 {
 	slot_sets_t allowed = 0;

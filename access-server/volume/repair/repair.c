@@ -544,12 +544,29 @@ static bool ends_consent(struct file *f)
 	       lag_release_is_clean(f);
 }
 
-static void give_up(struct repair *r)
+/* True if a handover waits for a block whose only current replicas were on lost disks. No repair can end that,
+ * and only a release tells the catalog, which has to know before the operator can accept the loss. */
+static bool waits_for_lost_block(struct file *f)
 {
-	if (r->copies && !r->lost_page)
-		repair_note_server(r->f, r->copies->server[r->copies->to]);
-	fill_note_setback(r->f);
-	file_report(r->f, OUTCOME_RELEASE);
+	if (f->lease.phase != PHASE_SETTLE || !f->blocks.disk_lost || f->recovery.partial ||
+	    f->v->now < f->lease.settle_since + MOVE_AFTER)
+		return false;
+	return lag_lacks_replica(f, LOOKS_MAX);
+}
+
+static bool gives_up(struct repair *r)
+{
+	if (hopeless(r)) {
+		if (r->copies && !r->lost_page)
+			repair_note_server(r->f, r->copies->server[r->copies->to]);
+		fill_note_setback(r->f);
+		file_report(r->f, OUTCOME_RELEASE);
+		return true;
+	}
+	if (!waits_for_lost_block(r->f))
+		return false;
+	file_report(r->f, OUTCOME_UNWRITABLE);
+	return true;
 }
 
 static void repair_run(struct file *f)
@@ -567,10 +584,8 @@ static void repair_run(struct file *f)
 		r->f = f;
 		r->success_at = f->v->now;
 	}
-	if (hopeless(r)) {
-		give_up(r);
+	if (gives_up(r))
 		return;
-	}
 	bad_pages_take(f);
 	if (!lag_spread_runs(f)) {
 		lag_set_unclean(f, true);
@@ -630,6 +645,8 @@ static void repair_run(struct file *f)
 void repair_note_recovered(struct file *f)
 {
 	f->repair.found_lagging = f->blocks.unsynced_n || !stale_empty(&f->blocks.stale);
+	if (f->recovery.refused_n > 0)
+		setback_repair(f, SETBACK_LOST_PAGE, 0);
 }
 
 /* The next exclusive holder repairs it, or the background repair does. */

@@ -267,7 +267,8 @@
 	X(STALL_LOST_PAGE, "stall-lost-page", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: a page of it is bad on every replica in reach", \
 	  "start core servers that are down; otherwise replace the file from a backup, delete it, or " \
-	  "overwrite the page that distcloud why PATH names") \
+	  "overwrite the page that distcloud why PATH names; if that fails too, see distcloud file " \
+	  "recover PATH") \
 	X(STALL_NO_SPACE, "stall-no-space", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: {server} has no space for it", \
 	  "add space in its site with distcloud disk add DIRECTORY, or delete files and run distcloud " \

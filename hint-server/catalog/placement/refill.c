@@ -57,9 +57,23 @@ static bool is_newer(struct catalog *c, server_id_t id, uint64_t ino)
 	return server_load(c, id, &s) && s.flags & CATALOG_SERVER_BLANK && s.complete_from >= file_order(ino);
 }
 
+/* With three sites the mark is on the slot of the server's site. */
+static bool marks_site_of(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id)
+{
+	struct server_record s;
+	struct inode i;
+
+	if (!inode_load(c, ino, &i) || !sites_distinct(INODE_SITES(&i)) || !server_load(c, id, &s))
+		return false;
+	for (unsigned k = 0; k < SITES_WANTED; k++)
+		if (INODE_SITES(&i)[k] == s.site && (i.flags & INO_REFILL_0 << k || stale_whole(stale, k)))
+			return true;
+	return false;
+}
+
 bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id)
 {
-	return stale_has_server(stale, id) && is_newer(c, id, ino);
+	return is_newer(c, id, ino) && (stale_has_server(stale, id) || marks_site_of(c, ino, stale, id));
 }
 
 /* A flag without a named server is from an older level, or from the creation of the file: any new disk of its
@@ -71,7 +85,7 @@ static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_ma
 	bool has_replicas;
 
 	for (unsigned k = 0; map && k < map->servers; k++)
-		if (catalog_is_blank(c, i->ino, stale, map->server[k].id))
+		if (stale_has_server(stale, map->server[k].id) && is_newer(c, map->server[k].id, i->ino))
 			flagged &= ~slots_in_site(INODE_SITES(i), map->server[k].site);
 	for (unsigned k = 0; map && k < map->servers; k++)
 		if (flagged & slots_in_site(INODE_SITES(i), map->server[k].site) &&

@@ -345,6 +345,10 @@ static void skip_moves(struct layout *l, unsigned absent_slots)
 /* For a file that its servers cannot decide, or that one of two sites may have written alone. */
 static unsigned judge_loss(struct restore *r, struct restore_file *f, const struct standing *st)
 {
+	/* So that `file recover` sees a loss, also that of a further disk. A fourth slot has no flag (trap
+	 * F3). */
+	if (st->decides || !r->order->accept_loss)
+		f->i.flags |= (uint16_t)((st->blank_slots & SLOTS_STORED) * INO_REFILL_0);
 	if (st->decides)
 		return st->absent && r->had_two_sites && sites_count(f->layout.site) == 2 ? FINDING(ACCEPTED)
 		                                                                          : 0;
@@ -352,8 +356,6 @@ static unsigned judge_loss(struct restore *r, struct restore_file *f, const stru
 		accept_ask(r->c, f->i.ino);
 		return FINDING(ACCEPTED);
 	}
-	/* So that `file recover` sees the loss. A fourth slot has no flag (trap F3). */
-	f->i.flags |= (uint16_t)((st->blank_slots & SLOTS_STORED) * INO_REFILL_0);
 	return FINDING(WAITS);
 }
 
