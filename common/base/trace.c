@@ -1,15 +1,10 @@
 #include "common/base/trace.h"
 
-struct trace_event {
-	const char *key;
-	uint64_t v[4];
-};
-
 static _Thread_local struct trace_event ring[TRACE_EVENTS];
 static _Thread_local uint64_t count;
-static _Thread_local FILE *live;
+static _Thread_local void (*watch)(const struct trace_event *e);
 
-static void print_event(FILE *to, const struct trace_event *e)
+void trace_print(FILE *to, const struct trace_event *e)
 {
 	fprintf(to, "%s: %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", e->key, e->v[0], e->v[1],
 	        e->v[2], e->v[3]);
@@ -20,8 +15,8 @@ void trace4(const char *key, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 	struct trace_event *e = &ring[count++ % TRACE_EVENTS];
 
 	*e = (struct trace_event){key, {a, b, c, d}};
-	if (live)
-		print_event(live, e);
+	if (watch)
+		watch(e);
 }
 
 void trace_dump(FILE *to)
@@ -29,7 +24,7 @@ void trace_dump(FILE *to)
 	uint64_t i = count > TRACE_EVENTS ? count - TRACE_EVENTS : 0;
 
 	for (; i < count; i++)
-		print_event(to, &ring[i % TRACE_EVENTS]);
+		trace_print(to, &ring[i % TRACE_EVENTS]);
 }
 
 void trace_clear(void)
@@ -37,7 +32,7 @@ void trace_clear(void)
 	count = 0;
 }
 
-void trace_live(FILE *to)
+void trace_watch(void (*watcher)(const struct trace_event *e))
 {
-	live = to;
+	watch = watcher;
 }

@@ -17,5 +17,12 @@ void trace4(const char *key, uint64_t a, uint64_t b, uint64_t c, uint64_t d);
 
 void trace_dump(FILE *to);      /* of the calling thread, oldest first */
 void trace_clear(void);
-/* Also prints every event as it comes, for replaying a seed; NULL switches it off. */
-void trace_live(FILE *to);
+
+struct trace_event {
+	const char *key;
+	uint64_t v[4];
+};
+
+void trace_print(FILE *to, const struct trace_event *e);
+/* The simulator sees every event of this thread as it comes; NULL switches that off. */
+void trace_watch(void (*watcher)(const struct trace_event *e));

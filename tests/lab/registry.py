@@ -8,6 +8,8 @@ PREVIOUS = "4932decb"       # the commit of the previous release
 
 TESTS = [
     soak_program("sim", "new seeds of the simulator that mix all features with all faults", "{bin}/sim --soak {seconds}"),
+    soak_program("sim-dense", "new dense runs, which aim many faults at one block and count the rare paths",
+                 "{bin}/sim --dense --soak {seconds} --keep {dir}"),
     soak_program("sim-plain", "new seeds with fewer features each, also at older levels",
                  "{bin}/sim --soak {seconds} --seed {seed}"),
     soak_program("sim-two", "... with two sites", "{bin}/sim --soak {seconds} --sites 2"),

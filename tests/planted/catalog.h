@@ -97,4 +97,6 @@ enum catalog_bug {
 	CATALOG_BUG_CROSSES_CLASSES, /* C3: a site's last disk of a class is rebuilt onto the others */
 	CATALOG_BUG_STEPS_ONCE,      /* C10: the steps of a change of class are not repeated after a drain */
 	CATALOG_BUG_KEEPS_FOR_DELETED, /* A4: copies wait for the move of a file that has no name */
+	CATALOG_BUG_FAILED_MOVE_ACCEPTED, /* A4: a release whose move fails is accepted at every level */
+	CATALOG_BUG_UNCOMPARED_SERVES,    /* A4: no grant marks the replica that such a release has flagged */
 };

@@ -241,6 +241,9 @@ enum leaseless_bug {
 	VOLUME_BUG_PROOF_NEEDS_ROOM, /* R8: a new disk is not filled until the other room is back */
 	VOLUME_BUG_SEAL_WAITS_FENCED, /* R10: a new disk waits while a fenced server refuses its seal */
 	VOLUME_BUG_COPIES_TO_FENCED, /* R10: each copy of a block goes to the fenced server first */
-	VOLUME_BUG_TRUSTS_LEFT, /* A4: a writer without a session counts the first write of a block */
+	VOLUME_BUG_TRUSTS_LEFT, /* A4: a writer without a session counts acknowledgements */
+	VOLUME_BUG_TRUSTS_SECOND, /* A4: ... except those of a block's first write */
+	VOLUME_BUG_OLD_GAPS_DROPPED, /* A4: a release with a move never tells what lags at the old place */
+	VOLUME_BUG_LOST_OVERWRITES, /* R7: a lost page is installed over a readable one */
 	VOLUME_BUG_TRUSTS_COPY, /* A4: ... or a copy that its repair has made */
 };

@@ -2,7 +2,10 @@
  * failed seed, not the end. */
 #pragma once
 
+#include "tests/sim/checks/probes.h"
 #include "tests/sim/run.h"
+
+#define JOBS_SHRUNK_MAX 3
 
 struct jobs_options {
 	uint64_t first, last;     /* seeds */
@@ -26,7 +29,9 @@ struct jobs_result {
 	uint64_t hash;            /* of all seeds and their replay hashes, in whatever order they end */
 	nsec_t virtual_time;
 	struct pairs pairs;       /* of mixed runs */
+	uint64_t reached[RARE_PATHS]; /* runs */
 	uint64_t first_failed;    /* seed */
+	uint64_t failed_seed[JOBS_SHRUNK_MAX]; /* the first ones that were heard of */
 	char why[160];            /* it failed; cut */
 };
 

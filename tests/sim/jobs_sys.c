@@ -113,6 +113,8 @@ static bool more(const struct pool *p)
 /* Towards the end batches shrink, so that all children have work. */
 static uint64_t batch(const struct pool *p)
 {
+	if (p->o->run.dense && p->end)
+		return BATCH / 2;
 	if (p->o->stop_at_failure)
 		return 1;
 	if (p->end || p->o->stop_when_met)
@@ -139,6 +141,8 @@ static void count(struct pool *p, uint64_t job, bool failed, const char *why)
 		out->passed++;
 		return;
 	}
+	if (out->failed < JOBS_SHRUNK_MAX)
+		out->failed_seed[out->failed] = seed;
 	if (out->failed++ == 0 || seed < out->first_failed) {
 		out->first_failed = seed;
 		snprintf(out->why, sizeof(out->why), "%s", why);
@@ -169,6 +173,8 @@ static bool hear(struct pool *p, struct child *ch)
 		out->compared += v.r.compared;
 		out->events += v.r.events;
 		pairs_add(&out->pairs, v.r.met);
+		for (unsigned i = 0; i < RARE_PATHS; i++)
+			out->reached[i] += v.r.reached >> i & 1;
 		out->virtual_time += v.r.virtual_time;
 		ch->at = v.job + 1;
 		return true;

@@ -18,6 +18,7 @@
 
 #define BUGS(...) .bugs = {__VA_ARGS__}
 #define BY_SCENARIO(s) .scenario = (s), .seeds = 40
+#define BY_STEPS .dense = true, .seeds = 40
 #define BY_SEEDS(n) .seeds = (n)
 #define BY_MIXED_SEEDS .seeds = (MIXED_FIRST_SEED + 400)
 
@@ -664,6 +665,17 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_TRUSTS_LEFT), BY_SCENARIO("a4-forgotten")},
         {"trusts-copy", "A4: ... or the copies that its repair makes to them", BUGS(VOLUME_BUG_TRUSTS_COPY),
          BY_SCENARIO("a4-copied")},
+        {"trusts-second", "A4: ... or their answers to a block's second write",
+         BUGS(VOLUME_BUG_TRUSTS_SECOND, REPLICA_BUG_LEFT_IS_NEW), BY_SCENARIO("a4-second")},
+        {"refused-move", "A4: a release whose move fails leaves a lagging replica without its stale bits",
+         BUGS(CATALOG_BUG_FAILED_MOVE_ACCEPTED, CATALOG_BUG_UNCOMPARED_SERVES, VOLUME_BUG_OLD_GAPS_DROPPED),
+         BY_SCENARIO("a4-refused")},
+        {"old-gaps-dropped", "A4: ... under a leader of level 29, since the holder does not send them",
+         BUGS(VOLUME_BUG_OLD_GAPS_DROPPED, CATALOG_BUG_UNCOMPARED_SERVES), BY_SCENARIO("a4-refused-29")},
+        {"uncompared-serves", "A4: the replica that 0.5.0 has flagged so serves reads",
+         BUGS(CATALOG_BUG_UNCOMPARED_SERVES), BY_SCENARIO("a4-flagged")},
+        {"lost-overwrites", "R7: a repair installs a lost page over the last readable one",
+         BUGS(VOLUME_BUG_LOST_OVERWRITES), BY_SCENARIO("r7-last-good")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",

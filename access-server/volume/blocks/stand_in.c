@@ -1,6 +1,7 @@
 /* Stand-ins (trap A3): after a partial recovery, a server that is out of sync counts for the unflushed records
  * of single blocks. Its stale bit makes the repair copy the block to it first. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/base/trace.h"
 
 #define BLANK_PATIENCE (10 * NSEC_SEC) /* the leader may still let a site go on alone */
 
@@ -21,6 +22,7 @@ static bool begin_stand_in(struct block *b, unsigned i)
 	    !lag_mark_stale(b->f, b->no, i))
 		return false;
 	b->stands_in |= (uint8_t)(1u << i);
+	TRACE("write.stand_in file block server", b->f->ino, b->no, b->server[i], 0);
 	return true;
 }
 

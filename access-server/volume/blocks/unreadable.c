@@ -6,6 +6,7 @@
  * it saves trying again, and goes to the log and to the administrator. A file that ends within such a page
  * keeps it until it is cut or grows. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/base/trace.h"
 
 #define TRIED_ACCEPTING (1u << SLOTS)
 #define REFUSALS_MAX 2 /* a lease can end before repair has found the page on a stale replica */
@@ -31,6 +32,7 @@ void unreadable_add(struct file *f, uint64_t no, uint32_t page)
 	    mem_resize(f->blocks.unreadable, f->blocks.unreadable_n + 1, sizeof(*f->blocks.unreadable));
 	f->blocks.unreadable[f->blocks.unreadable_n++] = (struct unreadable_page){no, page};
 	f->v->stats.lost_pages++;
+	TRACE("volume.lost_page file block page", f->ino, no, page, 0);
 	vol_log(f->v, "volume.lost_page",
 	        "file=%" PRIu64 " block=%" PRIu64 " page=%u offset=%" PRIu64
 	        ": bad on every replica that can be reached: reads of it fail until it is written again",

@@ -11,6 +11,7 @@
  * - a stale bit is set only for a block whose oldest record is flushed, and whose other replicas contain
  *   a quorum: otherwise the data stays, and callers wait for room. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/base/trace.h"
 
 #define RECORD_OVERHEAD 256
 #define SETTLE_PATIENCE (300 * NSEC_MSEC)
@@ -562,6 +563,7 @@ static bool settle(struct block *b)
 		b->unflushed = r->next;
 		r->flushed = true;
 		r->flushed_at = f->v->now;
+		TRACE("write.flushed file block epoch n", f->ino, b->no, r->version.epoch, r->version.n);
 		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);
 		if (r->on_flushed)
 			r->on_flushed(f, r->data);

@@ -6,6 +6,7 @@
  * - a gap is filled from the records kept, or the replica becomes stale; a replica that is ahead is never
  *   repaired: the file becomes unclean, and the next grant decides by rank. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/base/trace.h"
 
 static void on_durable(struct block *b, unsigned i, struct version durable)
 {
@@ -75,6 +76,7 @@ static void on_ahead(struct block *b, unsigned i, struct version has)
 {
 	struct file *f = b->f;
 
+	TRACE("write.ahead file block epoch n", f->ino, b->no, has.epoch, has.n);
 	if (has.epoch == f->lease.epoch && version_cmp(has, b->version) <= 0) {
 		on_durable(b, i, has);
 		return;

@@ -27,6 +27,7 @@
 #include <stdlib.h>
 
 #include "access-server/volume/recovery/recovery_run.h"
+#include "common/base/trace.h"
 
 #define PATIENCE (150 * NSEC_MSEC)
 #define PATIENCE_PARTIAL (300 * NSEC_MSEC)
@@ -138,6 +139,7 @@ static bool is_not_whole(const void *r, server_id_t id)
  * within one site share its servers, so there any that has the block will do. */
 static bool one_is_left(const struct recovery *r)
 {
+	TRACE("recovery.accepts file epoch", r->f->ino, r->f->lease.epoch, 0, 0);
 	if (!sites_distinct(r->f->blocks.site))
 		return !(slots_left(file_layout(r->f), is_not_whole, r) & slot_set(0));
 	for (unsigned i = 0; i < SLOTS && r->f->blocks.site[i]; i++) {
@@ -279,6 +281,8 @@ struct recovery *recovery_adopt(struct file *f)
 	f->recovery.log_waits = (uint8_t)rec_log_waits(r);
 	f->recovery.partial = f->recovery.refused_n > 0 || f->recovery.log_waits || rec_some_wait(r, true);
 	lag_set_unclean(f, f->recovery.partial);
+	TRACE("recovery.done file epoch partial log_waits", f->ino, f->lease.epoch, f->recovery.partial,
+	      f->recovery.log_waits);
 	/* As a proof would. Otherwise one block that lags elsewhere makes the release unclean (trap A8). */
 	for (unsigned k = 0; k < r->servers && !f->recovery.partial; k++)
 		if (r->server[k].state == REC_BLANK && !r->server[k].complete)
@@ -355,6 +359,7 @@ static void attr_found(struct recovery *r, struct version at)
 	struct rec_block *rb, *next;
 	bool told = told_since(f, at);
 
+	TRACE("recovery.attr_lost file epoch told", f->ino, f->lease.epoch, told, 0);
 	if (told) {
 		attr_of_catalog(r);
 		at = f->inode.reported;
@@ -561,6 +566,7 @@ static void close_send(struct recovery *r, struct rec_server *s)
 /* The next recovery does not go on without the missing servers. */
 static void wait_as_whole(struct recovery *r)
 {
+	TRACE("recovery.waits_whole file epoch", r->f->ino, r->f->lease.epoch, 0, 0);
 	r->f->recovery.whole = true;
 	recovery_fail(r->f);
 }
@@ -597,6 +603,7 @@ static void rec_close(struct recovery *r)
 		return;
 	}
 	r->phase = REC_CLOSE;
+	TRACE("recovery.close file epoch size", r->f->ino, r->f->lease.epoch, r->attr.size, 0);
 	for (unsigned k = 0; k < r->servers; k++) {
 		struct rec_server *s = &r->server[k];
 
@@ -779,6 +786,7 @@ void recovery_refuse(struct file *f, uint64_t no)
 	f->recovery.refused =
 	    mem_resize(f->recovery.refused, f->recovery.refused_n + 1, sizeof(*f->recovery.refused));
 	f->recovery.refused[f->recovery.refused_n++] = no;
+	TRACE("recovery.refuse file block", f->ino, no, 0, 0);
 	vol_log(f->v, "volume.refused",
 	        "file=%" PRIu64 " block=%" PRIu64 ": its newest version is unreadable, and a replica that "
 	        "could tell whether it counts is missing: I/O there fails until it is back", f->ino, no);

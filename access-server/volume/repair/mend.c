@@ -2,6 +2,7 @@
  * where it is bad. That changes no version, and is refused unless the checksum is the same. A page that cannot
  * be mended now is dropped: its core server reports it again. */
 #include "access-server/volume/repair/work.h"
+#include "common/base/trace.h"
 
 #define PATIENCE (2 * NSEC_SEC)
 
@@ -114,6 +115,7 @@ void mend_add(struct file *f, const struct bad_page *page)
 		return;
 	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u: a retained page",
 	        f->ino, page->block, page->server);
+	TRACE("mend.begin file block page server", f->ino, page->block, page->page, page->server);
 	if (!m) {
 		m = f->repair.mend = mem_new(sizeof(*m));
 		m->f = f;

@@ -86,6 +86,7 @@ static void doubt_file(struct replica *r, file_id_t file)
 	f = file_get(r, file);
 	if (f == NULL || f->gone || f->rec.complete) /* a holder has confirmed it since */
 		return;
+	TRACE("doubt.file file", file, 0, 0, 0);
 	(void)file_submit_record(r, f);
 }
 

@@ -7,6 +7,8 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
+#include "common/base/trace.h"
+
 #include <sys/stat.h>
 
 static bool accept_load(struct catalog *c, uint64_t ino, uint64_t *epoch)
@@ -76,6 +78,7 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG))
 		return STATUS_INVALID;
+	TRACE("catalog.accept_loss file", i.ino, 0, 0, 0);
 	if (i.flags & INO_DAMAGED)
 		base_renew(c, &i);
 	inode_set_damaged(c, &i, false);

@@ -9,6 +9,7 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
+#include "common/base/trace.h"
 #include "common/wire/quorum_change.h"
 
 #include <sys/stat.h>
@@ -64,8 +65,10 @@ void quorums_drop_lost_site(struct catalog *c, struct inode *i)
 		const slot_sets_t within = slot_subsets(slots_in_site(sites, sites[k]));
 		const slot_sets_t rest = quorums_load(c, i) & (slot_sets_t)~within;
 
-		if (rest && slot_sets_contain(quorums_in_sync(c, i, map), rest))
-			quorums_store(c, i, rest);
+		if (!rest || !slot_sets_contain(quorums_in_sync(c, i, map), rest))
+			continue;
+		TRACE("catalog.drop_quorums file site list", i->ino, sites[k], rest, 0);
+		quorums_store(c, i, rest);
 	}
 }
 

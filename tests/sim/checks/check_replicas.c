@@ -12,7 +12,7 @@
 #include "tests/sim/operators/shapes.h"
 #include "tests/sim/scenarios/stage.h"
 
-#define BLOCKS ((FILE_BYTES >> FILE_BLOCK_SHIFT) + 1) /* with the attribute record */
+#define BLOCKS(c) (hist_file_blocks(&(c)->hist) + 1) /* with the attribute record */
 #define LEADER_MAX (20 * NSEC_SEC)
 
 /* The catalog of the leader. NULL: nobody leads, or only just, and may not know yet where files went under
@@ -33,9 +33,9 @@ static bool is_known(struct cluster *c)
 	return newest(c) != NULL;
 }
 
-static uint64_t block_number(unsigned i)
+static uint64_t block_number(const struct cluster *c, unsigned i)
 {
-	return i == BLOCKS - 1 ? BLOCK_ATTR : i;
+	return i == BLOCKS(c) - 1 ? BLOCK_ATTR : i;
 }
 
 static bool find_replicas(struct cluster *c, unsigned file, uint64_t block, struct node *out[SLOTS])
@@ -99,8 +99,8 @@ bool replicas_settled(struct cluster *c)
 	if (!is_known(c) || !mover_look(c) || mover_left(c) || !shapes_settled(c, text, sizeof(text)))
 		return false;
 	for (unsigned f = 0; f < c->hist.files; f++) {
-		for (unsigned b = 0; b < BLOCKS && !c->hist.file[f].gone; b++) {
-			if (!block_settled(c, f, block_number(b), text, sizeof(text)))
+		for (unsigned b = 0; b < BLOCKS(c) && !c->hist.file[f].gone; b++) {
+			if (!block_settled(c, f, block_number(c, b), text, sizeof(text)))
 				return false;
 		}
 	}
@@ -115,8 +115,8 @@ void replicas_differ(struct cluster *c, char *out, size_t size)
 	if (mover_left(c))
 		snprintf(out, size, "inode %" PRIu64 " has to leave a drained core server", mover_left(c));
 	for (unsigned f = 0; f < c->hist.files; f++) {
-		for (unsigned b = 0; b < BLOCKS && !c->hist.file[f].gone; b++) {
-			if (!block_settled(c, f, block_number(b), out, size))
+		for (unsigned b = 0; b < BLOCKS(c) && !c->hist.file[f].gone; b++) {
+			if (!block_settled(c, f, block_number(c, b), out, size))
 				return;
 		}
 	}
@@ -249,7 +249,7 @@ static void check_pages(struct cluster *c, unsigned file)
 	static struct vol_req req; /* a late answer still finds it */
 	uint64_t ino = c->hist.file[file].ino, stored = 0;
 
-	for (unsigned b = 0; b < BLOCKS - 1; b++) {
+	for (unsigned b = 0; b < BLOCKS(c) - 1; b++) {
 		struct node *n[SLOTS];
 		struct store_block at, newest = {0};
 
@@ -279,8 +279,8 @@ static bool goes_on(struct cluster *c)
 void replicas_check(struct cluster *c)
 {
 	for (unsigned f = 0; f < c->hist.files && !c->w.failed; f++) {
-		for (unsigned b = 0; b < BLOCKS && !c->hist.file[f].gone && goes_on(c); b++)
-			check_block(c, f, block_number(b), 0);
+		for (unsigned b = 0; b < BLOCKS(c) && !c->hist.file[f].gone && goes_on(c); b++)
+			check_block(c, f, block_number(c, b), 0);
 		if (!c->hist.file[f].gone && goes_on(c))
 			check_pages(c, f);
 	}
@@ -288,6 +288,6 @@ void replicas_check(struct cluster *c)
 
 void replicas_check_epoch(struct cluster *c, unsigned file, uint64_t epoch)
 {
-	for (unsigned b = 0; b < BLOCKS - 1 && goes_on(c); b++)
+	for (unsigned b = 0; b < BLOCKS(c) - 1 && goes_on(c); b++)
 		check_block(c, file, b, epoch);
 }

@@ -283,7 +283,7 @@ void client_truncate(struct client *cl, uint32_t file, uint32_t unit, void (*aft
 	req->size = (uint64_t)unit * unit_bytes(cl);
 	cl->next = after;
 	world_trace(&cl->c->w, "client %u truncates file %u to unit %u", cl->id, file, unit);
-	begin(cl, HIST_WRITE, unit, FILE_BYTES / unit_bytes(cl) - unit, 0, false);
+	begin(cl, HIST_WRITE, unit, hist_file_units(&cl->c->hist, file) - unit, 0, false);
 	cl->c->hist.op[cl->op].cut = true;
 	client_submit(cl, ended);
 }

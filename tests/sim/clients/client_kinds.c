@@ -302,8 +302,6 @@ void client_make(struct client *cl)
 
 /* --- the verifier: every file block by block, then every name --- */
 
-#define VERIFY_STEPS ((FILE_BYTES >> FILE_BLOCK_SHIFT) + 1) /* the last one is its size */
-
 static void verified(struct client *cl)
 {
 	if (cl->rc < 0) {
@@ -333,11 +331,12 @@ static void name_verified(struct client *cl)
 
 void client_step_verify(struct client *cl)
 {
-	uint32_t file = cl->step / VERIFY_STEPS, block = cl->step % VERIFY_STEPS;
+	const uint32_t steps = hist_file_blocks(&cl->c->hist) + 1; /* for each file; the last is its size */
+	uint32_t file = cl->step / steps, block = cl->step % steps;
 	uint32_t units;
 
 	if (file >= cl->c->hist.files) {
-		unsigned name = cl->step - cl->c->hist.files * VERIFY_STEPS;
+		unsigned name = cl->step - cl->c->hist.files * steps;
 
 		cl->finished = name == CLIENT_NAMES_N;
 		if (!cl->finished)
@@ -357,7 +356,7 @@ void client_step_verify(struct client *cl)
 		client_open(cl, file, verify_opened);
 		return;
 	}
-	if (block == VERIFY_STEPS - 1) {
+	if (block == steps - 1) {
 		client_stat(cl, file, 0, verified);
 		return;
 	}

@@ -183,7 +183,7 @@ bool prefix_check(const struct history *h, struct prefix_report *out)
 	history_stamps(h, k.begun, k.returned);
 	index_writers(&k);
 	for (k.file = 0; k.file < h->files && good; k.file++)
-		good = h->file[k.file].append || check_file(&k);
+		good = h->file[k.file].append || h->file[k.file].given_up || check_file(&k);
 	mem_free(k.begun);
 	mem_free(k.returned);
 	mem_free(k.writer);

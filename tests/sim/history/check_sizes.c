@@ -159,7 +159,8 @@ bool sizes_check(const struct history *h, struct size_report *out)
 			k.proves[i] = size_of(&k, o);
 	}
 	for (uint32_t i = 0; i < h->ops && good; i++) {
-		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER && !h->file[h->op[i].file].guessed)
+		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER && !h->file[h->op[i].file].guessed &&
+		    !h->file[h->op[i].file].given_up)
 			good = check_stat(&k, i);
 	}
 	mem_free(k.begun);

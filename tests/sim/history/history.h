@@ -10,7 +10,7 @@ struct world;
 #define FILES_MAX 256
 #define FILE_BLOCK_SHIFT 16u
 #define MOUNT_OF_IMAGES 0x7fffffffu          /* takes snapshots and clones (images.h) */
-#define FILE_BYTES (3u << FILE_BLOCK_SHIFT) /* clients stay below */
+#define FILE_BYTES (3u << FILE_BLOCK_SHIFT) /* clients stay below, unless the history has more blocks */
 
 enum hist_type { HIST_READ, HIST_WRITE, HIST_SYNC, HIST_STAT };
 
@@ -46,6 +46,7 @@ struct hist_file {
 	bool append;                 /* one write per chunk, each where the file ended */
 	uint16_t site[SLOTS];        /* where it lives */
 	bool gone;                   /* unlinked */
+	bool given_up;               /* more was lost than P1 allows, so no content is promised */
 	bool guessed;                /* after a restore its size is not certain */
 	uint32_t guessed_at;         /* the stamp at which one has reported that; 0: none has */
 	uint64_t *first;             /* of a clone: the value of each unit at first; else NULL */
@@ -67,6 +68,7 @@ struct history {
 	uint32_t events, events_capacity;
 	struct hist_file file[FILES_MAX];
 	unsigned files;
+	unsigned blocks;             /* of each file, in a run without images and restores; 0: FILE_BYTES */
 	struct hist_takeover *takeover;
 	unsigned takeovers, takeovers_capacity;
 	struct hist_loss *loss;
@@ -81,6 +83,16 @@ struct history {
 	struct name_event *name_event;
 	uint32_t name_events, name_events_capacity;
 };
+
+static inline unsigned hist_file_blocks(const struct history *h)
+{
+	return h->blocks ? h->blocks : FILE_BYTES >> FILE_BLOCK_SHIFT;
+}
+
+static inline uint32_t hist_file_units(const struct history *h, uint32_t file)
+{
+	return (hist_file_blocks(h) << FILE_BLOCK_SHIFT) / h->file[file].unit_bytes;
+}
 
 /* The file for which content.h makes and reads the bytes of this one. */
 static inline uint32_t hist_family(const struct history *h, uint32_t file)

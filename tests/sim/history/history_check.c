@@ -286,7 +286,7 @@ static void check_unit(struct history *h, struct scratch *s, struct world *w, ui
 static void check_units(struct history *h, struct scratch *s, struct world *w, uint32_t file, uint32_t until)
 {
 	select_events(h, s, file, until);
-	for (uint32_t u = 0; u < FILE_BYTES / h->file[file].unit_bytes && !w->failed; u++)
+	for (uint32_t u = 0; u < hist_file_units(h, file) && !w->failed; u++)
 		check_unit(h, s, w, file, u);
 }
 
@@ -398,7 +398,8 @@ void history_check(struct history *h, struct world *w)
 	place_appends(h, w);
 	check_appends(h, w);
 	for (unsigned f = 0; f < h->files; f++)
-		check_contents(h, &s, w, f);
+		if (!h->file[f].given_up)
+			check_contents(h, &s, w, f);
 	if (!w->failed)
 		check_prefix(h, w);
 	if (!w->failed)

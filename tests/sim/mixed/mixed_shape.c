@@ -23,7 +23,8 @@ static bool one_in(struct random *r, unsigned n)
 
 bool mixed_is(const struct run_options *o)
 {
-	return o->seed >= MIXED_FIRST_SEED && !o->scenario && !o->sites && !o->lasting && !o->hostile;
+	return o->seed >= MIXED_FIRST_SEED && !o->scenario && !o->sites && !o->lasting && !o->hostile &&
+	       !o->dense;
 }
 
 static unsigned draw_features(struct random *r, const struct run_options *o)

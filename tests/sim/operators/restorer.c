@@ -111,6 +111,8 @@ static int ask(void *ctx, server_id_t id, const char *addr UNUSED, struct span q
 	const nsec_t end = r->c->w.now + PATIENCE;
 	int rc = -EAGAIN;
 
+	if (r->confirmed && r->before_question && !r->before_question(r))
+		return -EHOSTUNREACH;
 	for (; n && n->alive && r->c->w.now < end && !r->c->w.failed; stage_wait(r->c, 2 * NSEC_MSEC)) {
 		r->answer.len = 0;
 		if (!n->serving)
@@ -176,6 +178,7 @@ int restorer_try(struct restorer *r, bool confirmed)
 	memcpy(order.voter.addr, n->addr, sizeof(order.voter.addr));
 	memset(r->file, 0, sizeof(r->file));
 	r->unusables = r->items = 0;
+	r->confirmed = confirmed;
 	restorer_lose(r, n);
 	reading.into = n->kv.below;
 	CHECK(catalog_image_decode(&reading, r->image, r->image_bytes) == 0);
@@ -241,6 +244,23 @@ static bool only_unused_are_absent(const struct restorer *r)
 	return true;
 }
 
+static int restore_confirmed(struct restorer *r)
+{
+	const bool disturbed = r->before_question != NULL;
+	const int rc = restorer_try(r, true);
+
+	r->before_question = NULL;
+	if (!disturbed)
+		return rc;
+	FOR_EACH_NODE(r->c, n, SERVER_CORE)
+		if (!n->alive)
+			node_start(n);
+	if (rc == 0)
+		restorer_rejoin(r);
+	stage_wait(r->c, 200 * NSEC_MSEC);
+	return rc < 0 ? restorer_try(r, true) : 0;
+}
+
 bool restorer_restore(struct restorer *r)
 {
 	struct cluster *c = r->c;
@@ -256,7 +276,7 @@ bool restorer_restore(struct restorer *r)
 	if (r->given_up)
 		return false;
 	r->accept_loss |= r->result.needs_accept && only_unused_are_absent(r);
-	if (!c->w.failed && restorer_try(r, true) < 0)
+	if (!c->w.failed && restore_confirmed(r) < 0)
 		world_fail(&c->w, "A19: the restore fails: %s", r->result.why);
 	if (c->w.failed)
 		return false;

@@ -12,6 +12,11 @@ struct restorer {
 	bool given_up; /* the copy leads to too few core servers */
 	bool accept_loss;
 	void (*check_end)(struct cluster *c); /* once the restore is ended; may be NULL */
+	/* May be NULL. It is called before each question of the first confirmed attempt, and may begin a fault.
+	 * False: the command is killed. If that attempt fails, all servers start and the operator repeats
+	 * it. */
+	bool (*before_question)(struct restorer *r);
+	bool confirmed;
 
 	struct restore_result result;
 	struct restored_file {

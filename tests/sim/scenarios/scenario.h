@@ -25,6 +25,7 @@ struct planted_bug {
 	unsigned bugs[3];        /* from tests/planted; most need only one */
 	const char *scenario;    /* finds it; NULL: random seeds do */
 	unsigned seeds;          /* from 1 or from the first mixed one, up to this one */
+	bool dense;              /* instead, the script of its name in dense/kept finds it */
 };
 
 extern const struct planted_bug planted_bugs[];

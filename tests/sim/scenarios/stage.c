@@ -60,6 +60,12 @@ void stage_stop_if_failed(struct cluster *c)
 		longjmp(stop, 1);
 }
 
+void stage_stop(struct cluster *c UNUSED)
+{
+	history_stats.gave_up++;
+	longjmp(stop, 1);
+}
+
 void stage_start(struct cluster *c)
 {
 	if (!run_until_made(c))
@@ -350,7 +356,7 @@ static void named_request(struct client *cl, enum vol_op op, uint32_t file)
 	memcpy(cl->name[0], name, (size_t)len);
 	memset(&cl->req, 0, sizeof(cl->req));
 	cl->req.op = op;
-	cl->req.ino = FILE_ROOT;
+	cl->req.ino = cl->c->root;
 	cl->req.name = (struct span){(const uint8_t *)cl->name[0], (uint32_t)len};
 }
 

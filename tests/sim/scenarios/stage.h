@@ -26,6 +26,7 @@ struct stage_rule {
 void stage_play(struct cluster *c, void (*schedule)(struct cluster *c));
 /* After a violation it does not return, and the schedule is over. Not for callbacks of events. */
 void stage_stop_if_failed(struct cluster *c);
+NORETURN void stage_stop(struct cluster *c); /* the same without a violation: it is judged in part */
 
 /* Starts the cluster and makes the files. Stops the schedule if that fails; so do the next four. */
 void stage_start(struct cluster *c);

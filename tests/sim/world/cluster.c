@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/sim/checks/check_committed.h"
 #include "tests/sim/checks/check_projects.h"
 #include "tests/sim/clients/client.h"
 #include "tests/sim/world/simlink.h"
@@ -141,6 +142,7 @@ static void observe(struct cluster *c, const struct node *from, const struct msg
 	check_level_sent(c, from, m);
 	check_order_sent(c, from, m);
 	check_wire_sent(c, from, m);
+	check_committed_sent(c, from, m);
 	if (c->tenants) {
 		tenants_sent(c, m);
 		check_projects_sent(c, from, m);
@@ -186,6 +188,7 @@ void cluster_fini(struct cluster *c)
 	check_returns_fini(&c->returns);
 	check_fence_fini(&c->fence);
 	check_order_fini(&c->order);
+	check_committed_free(c);
 }
 
 void cluster_start(struct cluster *c)

@@ -15,6 +15,7 @@
 #include "tests/sim/operators/voting.h"
 
 struct client;
+struct committed;
 struct deleters;
 struct images;
 struct nbd_guests;
@@ -163,6 +164,8 @@ struct cluster {
 	struct check_votes votes;
 	struct voting voting;
 	struct check_returns returns;
+	struct committed *committed; /* NULL: peers are hostile, so the disks are not judged */
+	uint32_t reached;           /* bits: enum rare_path */
 	struct tenants *tenants;    /* NULL: the run has no projects */
 	struct deleters *deleters;  /* NULL: nobody uses the trash */
 	struct images *images;      /* NULL: it has no snapshots or clones */

@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_catalogs.h"
+#include "tests/sim/checks/check_committed.h"
 #include "tests/sim/operators/fence_agent.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/machine.h"
@@ -349,6 +350,7 @@ void node_wipe(struct node *n)
 {
 	CHECK(!n->alive);
 	n->replaced = true;
+	check_committed_disk_lost(n);
 	sim_disk_wipe(n->disk);
 	core_unfill(n);
 	sim_kv_wipe(&n->kv);
@@ -378,6 +380,7 @@ void node_restore(struct node *n)
 
 	CHECK(!n->alive && n->image);
 	n->replaced = true;
+	check_committed_disk_lost(n);
 	sim_disk_rollback(n->disk);
 	n->seen = n->seen_image;
 	rc = kv_import_mem(n->kv.kv, n->image, n->image_bytes);
@@ -490,6 +493,7 @@ void node_after(struct node *n)
 	} while (n->keeper.left);
 	check_catalog_accepted(n);
 	check_votes(n);
+	check_committed(n);
 	if (n->disk && node_disk_failed(n))
 		node_restart_soon(n);
 	if (due == NSEC_NEVER || !n->alive)

@@ -2,6 +2,7 @@
 
 #include "access-server/volume/volume.h"
 #include "core-server/store/store.h"
+#include "tests/sim/checks/check_committed.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 #define LONG_ENOUGH (5 * NSEC_SEC) /* for several rounds of seals and copies */
@@ -138,6 +139,7 @@ static void begin_flush_and_forget(struct story *s)
 	stage_wait(s->c, 3 * NSEC_SEC);
 	node_remember(s->fails);
 	hide_journal(s, s->fails);
+	check_committed_excuse(s->c); /* only the holder can notice what this disk loses */
 	write_first(s, 2);
 	begin_flush(s);
 	node_restore(s->fails);

@@ -310,6 +310,47 @@ void scenario_a4_copied(struct cluster *c)
 	reach_left_servers(c, ONE_TAKES);
 }
 
+/* The first write of a block is flushed, and the second reaches only the replica that stays, which the recovery
+ * misses. Both arrive late at a server that the file has left. That one takes them if the file is older than a
+ * restore, for which a planted bug stands in. */
+void scenario_a4_second(struct cluster *c)
+{
+	struct store_file left;
+	struct story s;
+
+	begin(c, &s);
+	const server_id_t stays = cluster_core_id(s.kept[0], 0);
+	const struct node *was = stage_core(c, s.old, 0);
+
+	stage_expect(c, stage_truncate(s.a, FILE, BLOCKS * BLOCK_UNITS) == 0 && stage_sync(s.a, FILE) == 0,
+	             "the file ends with a hole");
+	stage_wait(c, AGAIN);
+	c->shape.data_syncs = true;
+	stage_delay(c, MSG_TYPE_write, s.a->n->id, was->id, 60 * NSEC_SEC);
+	stage_expect(c, stage_write(s.a, FILE, 2 * BLOCK_UNITS, 1, false) == 0 && stage_sync(s.a, FILE) == 0,
+	             "the first write is flushed");
+	cut_from_all(c, s.a->n->id, true);
+	stage_cut(c, s.a->n->id, stays, false);
+	stage_cut(c, s.a->n->id, was->id, false);
+	stage_expect(c, stage_write(s.a, FILE, 2 * BLOCK_UNITS + 8, 1, false) == 0, "the second write");
+	stage_begin_sync(s.a, FILE);
+	stage_wait(c, AGAIN);
+	cut_from_all(c, s.a->n->id, true);
+	stage_cut(c, s.b->n->id, stays, true);
+	stage_expect(c, stage_write(s.b, FILE, 0, 1, true) == 0, "B takes the file over");
+	stage_cut(c, s.b->n->id, stays, false);
+	stage_expect(c, move(c, s.old, s.new) && wait_whole(c), "a replica moves");
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, !store_get_file(was->store, c->hist.file[FILE].ino, &left), "its copy goes");
+	check_wire_forget(&c->wire, was->id); /* as P2 allows */
+	stage_cut(c, s.a->n->id, was->id, false);
+	stage_expect(c, stage_finish(s.a, 40 * NSEC_SEC) != 0, "P2: the old writer's flush is not confirmed");
+	stage_lift(c);
+	cut_from_all(c, s.a->n->id, false);
+	stage_expect(c, stage_finish(s.a, STAGE_OP_MAX) == -EIO, "it fails");
+	stage_end(c);
+}
+
 /* The holder dies before the server that a replica has left has deleted its copy. The next holder recovers the
  * file and keeps it, as a guest keeps its disk. */
 void scenario_a4_recovered(struct cluster *c)

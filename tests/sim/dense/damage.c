@@ -1,0 +1,290 @@
+/* The steps that destroy data, and what the run may demand afterwards.
+ *
+ * A disk is lost only while every block keeps complete replicas that meet its quorums, as P1 demands. A script
+ * with the setting `beyond` needs only one complete replica, and its operator may have to accept a loss. Pages
+ * rot anywhere. One that no current replica has at some time may give EIO until it is written again. */
+#include "tests/sim/dense/private.h"
+
+#include "core-server/replica/replica.h"
+#include "core-server/store/store.h"
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/content.h"
+#include "tests/sim/world/sim_disk.h"
+
+/* --- whole disks --- */
+
+struct without {
+	const struct dense *d;
+	const struct view_file *f;
+	const struct node *lost; /* may be NULL */
+};
+
+static bool is_missing(const void *ctx, server_id_t id)
+{
+	const struct without *w = ctx;
+	const struct node *n = cluster_find(w->d->c, id);
+
+	return n == w->lost || !view_is_complete(committed_view(w->d->c), w->f, n);
+}
+
+/* The sets of slots that a block of the file may have on complete servers. 0: that is not known now. */
+static slot_sets_t slots_complete(const struct dense *d, uint32_t file, const struct node *lost)
+{
+	const struct without w = {d, dense_file(d, file), lost};
+	struct catalog *catalog = stage_catalog(d->c);
+	struct catalog_layout l;
+	struct catalog_inode i;
+
+	if (!w.f || !catalog || !catalog_inode(catalog, w.f->ino, &i) || !catalog_layout(catalog, &i, &l) ||
+	    l.map->version != w.f->map || memcmp(l.site, w.f->site, sizeof(l.site)) != 0)
+		return 0;
+	return slots_left((struct map_layout){l.map, l.site}, is_missing, &w);
+}
+
+static bool was_replaced(const void *c, server_id_t id)
+{
+	return cluster_find((struct cluster *)c, id)->replaced;
+}
+
+/* An accepted loss needs one replica whose disks are all the old ones, since the leader does not know how far a
+ * new one has been filled. Otherwise only `distcloud rescue` helps. */
+bool damage_left_nothing(const struct dense *d, uint32_t file)
+{
+	struct catalog *catalog = stage_catalog(d->c);
+	struct catalog_layout l;
+	struct catalog_inode i;
+	unsigned always = SLOTS_ALL;
+	slot_sets_t old;
+
+	if (!stage_inode(d->c, file, &i) || !catalog_layout(catalog, &i, &l))
+		return false;
+	old = slots_left((struct map_layout){l.map, l.site}, was_replaced, d->c);
+	FOR_EACH_SLOT_SET(slots, old)
+		always &= slots;
+	return sites_distinct(l.site) ? !always : old & slot_set(0);
+}
+
+bool damage_blocks_recovery(const struct dense *d, uint32_t file)
+{
+	const struct view_file *f = dense_file(d, file);
+	const slot_sets_t left = slots_complete(d, file, NULL);
+
+	return f && left && !slot_sets_meet(left, f->listed);
+}
+
+/* With three sites, two of them have everything whatever happens later. A smaller cluster may come to depend on
+ * a disk that is lost already: by a drain, or when a room goes on alone. */
+static bool may_lose_disk(struct dense *d, const struct node *n)
+{
+	bool within = !d->c->shape.small && !d->settings->local && !d->c->restored && !d->attributes_spoiled;
+	bool meet = true;
+
+	for (uint32_t file = 0; file < d->c->hist.files; file++) {
+		const slot_sets_t left =
+			d->c->hist.file[file].gone ? slot_set(SLOTS_ALL) : slots_complete(d, file, n);
+		const struct view_file *f = dense_file(d, file);
+
+		if (!left || left & slot_set(0))
+			return false;
+		meet &= !f || slot_sets_meet(left, f->listed);
+	}
+	if (!meet && !d->settings->beyond)
+		return false;
+	d->beyond |= !meet || !within;
+	d->disk_lost = true;
+	return true;
+}
+
+/* The catalog notices a disk that goes back behind what it has recorded. The acknowledgements since then are
+ * known to their writers alone. */
+static bool rollback_shows(const struct dense *d, const struct node *n)
+{
+	struct catalog *catalog = stage_catalog(d->c);
+	struct catalog_server s;
+
+	return catalog && catalog_server(catalog, n->id, &s) && s.journal > d->image_journal[n->index];
+}
+
+/* One that does not show may serve old data, so nothing but progress is demanded of such a run. */
+static void roll_back(struct dense *d, struct node *n)
+{
+	const bool shows = rollback_shows(d, n);
+
+	if ((!shows && !d->settings->beyond) || !may_lose_disk(d, n))
+		return;
+	node_crash(n, true);
+	node_restore(n);
+	if (shows)
+		return;
+	d->beyond = true;
+	check_committed_excuse(d->c);
+	for (uint32_t file = 0; file < d->c->hist.files; file++)
+		d->c->hist.file[file].given_up = true;
+}
+
+static void play_disk(struct dense *d, struct node *n, const struct step *s)
+{
+	if (s->kind == STEP_KEEP_IMAGE && n->serving) {
+		node_remember(n);
+		d->image_journal[n->index] = store_journal_position(n->store) + (64u << 10); /* and a batch */
+	} else if (s->kind == STEP_LOSE_DISK && may_lose_disk(d, n)) {
+		node_crash(n, true);
+		node_wipe(n);
+	} else if (s->kind == STEP_ROLL_BACK && n->image) {
+		roll_back(d, n);
+	}
+}
+
+/* --- pages --- */
+
+struct page_of_file {
+	uint32_t family, page;
+};
+
+static bool is_page(void *ctx, const uint8_t *bytes)
+{
+	const struct page_of_file *p = ctx;
+
+	for (unsigned chunk = 0; chunk < PAGE_BYTES / CHUNK_BYTES; chunk++) {
+		const uint64_t value = content_read(bytes + chunk * CHUNK_BYTES, p->family,
+		                                    (uint64_t)p->page * (PAGE_BYTES / CHUNK_BYTES) + chunk);
+
+		if (value != 0 && value != CONTENT_GARBAGE)
+			return true;
+	}
+	return false;
+}
+
+static bool has_magic(void *magic, const uint8_t *bytes)
+{
+	return memcmp(bytes, magic, 4) == 0;
+}
+
+/* Every version of the page on that disk is hit, also those of snapshots and clones. */
+static void spoil_page(struct dense *d, struct node *n, const struct step *s)
+{
+	const struct history *h = &d->c->hist;
+	struct page_of_file p;
+
+	if (s->arg[1] >= h->files || s->arg[2] >= hist_file_blocks(h) * BLOCK_PAGES)
+		return;
+	p = (struct page_of_file){hist_family(h, s->arg[1]), s->arg[2]};
+	if (!(s->kind == STEP_ROT ? sim_disk_rot_if : sim_disk_break_if)(n->disk, "data", is_page, &p))
+		return;
+	d->page[p.family][p.page].servers |= (uint64_t)1 << n->index;
+	d->spoiled = n->rotted = true;
+}
+
+static bool has_sound_replica(const struct dense *d, uint32_t file, unsigned b, uint64_t spoiled)
+{
+	const struct view_file *f = dense_file(d, file);
+	struct view_replicas r;
+	struct version newest;
+
+	if (!f)
+		return false;
+	r = view_replicas(committed_view(d->c), f, b);
+	newest = committed_block(d->c, f, b).version;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (r.complete >> k & 1 && version_cmp(r.rank[k].version, newest) > 0)
+			newest = r.rank[k].version; /* no recovery can tell that it was not flushed */
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (r.complete >> k & 1 && !(spoiled >> f->place[b].at[k]->index & 1) &&
+		    version_eq(r.rank[k].version, newest))
+			return true;
+	return false;
+}
+
+/* In these runs the newest version may be on one replica, and count all the same. */
+static bool trusts_one_replica(const struct dense *d)
+{
+	return d->c->shape.small || d->c->restored || d->beyond || d->settings->local;
+}
+
+static bool is_at_risk(const struct dense *d, uint64_t spoiled)
+{
+	return spoiled && (spoiled & (spoiled - 1) || d->disk_lost || trusts_one_replica(d));
+}
+
+void damage_note_losses(struct dense *d)
+{
+	struct history *h = &d->c->hist;
+
+	for (uint32_t file = 0; file < h->files && d->spoiled; file++) {
+		for (uint32_t page = 0; page < hist_file_blocks(h) * BLOCK_PAGES; page++) {
+			const uint64_t spoiled = d->page[hist_family(h, file)][page].servers;
+
+			if (is_at_risk(d, spoiled) &&
+			    (h->file[file].first || trusts_one_replica(d) ||
+			     !has_sound_replica(d, file, page / BLOCK_PAGES, spoiled)))
+				d->page[file][page].lost = true;
+		}
+	}
+	d->beyond |= d->disk_lost && (d->spoiled || d->attributes_spoiled);
+	/* The size of a file whose newest attribute record is lost is a guess, and so is what lies beyond. */
+	for (uint32_t file = 0; file < h->files && is_at_risk(d, d->attributes_spoiled); file++)
+		h->file[file].given_up = true;
+}
+
+bool damage_risks_images(const struct dense *d)
+{
+	for (uint32_t file = 0; file < d->c->hist.files && d->spoiled; file++)
+		for (uint32_t page = 0; page < ARRAY_LEN(d->page[file]); page++)
+			if (is_at_risk(d, d->page[file][page].servers))
+				return true;
+	return false;
+}
+
+static void checkpoint_done(void *done, int rc)
+{
+	*(bool *)done = rc == 0;
+}
+
+/* Bad data of the journal's last records looks like a torn write, and the disk then goes back as a whole. */
+static bool is_checkpointed(const struct dense *d, const struct node *n)
+{
+	const struct checkpoint *c = &d->checkpoint[n->index];
+
+	return n->serving && c->done && c->life == n->life && c->journal == store_journal_position(n->store);
+}
+
+static void begin_checkpoint(struct dense *d, struct node *n)
+{
+	struct checkpoint *c = &d->checkpoint[n->index];
+
+	if (c->life == n->life && !c->done)
+		return;
+	*c = (struct checkpoint){n->life, store_journal_position(n->store), false};
+	store_checkpoint(n->store, checkpoint_done, &c->done);
+}
+
+bool damage_play(struct dense *d, const struct step *s)
+{
+	struct node *n = dense_server(d, s->arg[0], SERVER_CORE);
+
+	if (s->kind > STEP_ROT_LOG)
+		return false;
+	if (!n || n->blank)
+		return true;
+	if (s->kind == STEP_CHECKPOINT || s->kind == STEP_SCRUB) {
+		if (!dense_is_awake(n) || !n->serving || node_disk_failed(n))
+			return true;
+		if (s->kind == STEP_SCRUB)
+			replica_scrub(n->replica);
+		else
+			begin_checkpoint(d, n);
+		node_after(n);
+	} else if (s->kind <= STEP_ROLL_BACK) {
+		play_disk(d, n, s);
+	} else if (!is_checkpointed(d, n)) {
+		return true;
+	} else if (s->kind <= STEP_BREAK) {
+		spoil_page(d, n, s);
+	} else if (s->kind == STEP_ROT_ATTRIBUTES && sim_disk_rot_if(n->disk, "data", has_magic, "datr")) {
+		d->attributes_spoiled |= (uint64_t)1 << n->index;
+		n->rotted = true;
+	} else if (s->kind == STEP_ROT_LOG && sim_disk_rot_if(n->disk, "data", has_magic, "dilg")) {
+		d->beyond = d->log_spoiled = n->rotted = true;
+	}
+	return true;
+}
