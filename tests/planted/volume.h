@@ -244,6 +244,15 @@ enum leaseless_bug {
 	VOLUME_BUG_TRUSTS_LEFT, /* A4: a writer without a session counts acknowledgements */
 	VOLUME_BUG_TRUSTS_SECOND, /* A4: ... except those of a block's first write */
 	VOLUME_BUG_OLD_GAPS_DROPPED, /* A4: a release with a move never tells what lags at the old place */
+	VOLUME_BUG_ENDS_UNCLOSED, /* A1: a recovery ends before each block is closed on a quorum */
+	VOLUME_BUG_WAITING_CLOSED, /* A3: a close covers a block that waits */
+	VOLUME_BUG_ABSENT_CLOSED, /* A3: a close covers a waiting block that has no record */
+	VOLUME_BUG_PROOF_FORGETS, /* A5: a proof forgets what was written after its listing */
+	VOLUME_BUG_FILL_FORGETS, /* A4: a move forgets what was written after its listing */
+	VOLUME_BUG_FILL_LEAVES_OLD, /* A4: a move leaves blocks of earlier epochs to the repair */
+	VOLUME_BUG_FILL_UNCONFIRMED, /* A4: a move is released although another replica has begun to lag */
+	VOLUME_BUG_PASSES_OVER_BLIND, /* R7: a bad version is passed over while a replica is missing */
+	VOLUME_BUG_TRUSTS_SEAL, /* A4: a writer without a session calls a new disk complete */
 	VOLUME_BUG_LOST_OVERWRITES, /* R7: a lost page is installed over a readable one */
 	VOLUME_BUG_TRUSTS_COPY, /* A4: ... or a copy that its repair has made */
 };

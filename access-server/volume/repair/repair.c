@@ -122,26 +122,17 @@ void repair_note_lost(const struct copy *c)
 
 /* --- stale blocks --- */
 
-/* The target has the version of the source, and only needs the records since then. False: the block has to be
- * copied once more. */
-static bool copied(struct copy *c)
+/* The target has the version of the source, and only needs the records since then. One that does not count is
+ * sent none, but its proof compares every block again. */
+static void copied(struct copy *c)
 {
 	struct file *f = c->f;
-	struct block *b = block_find(f, c->no);
 
-	/* A server that does not count is not sent any records. So after a write the block has to be copied
-	 * again. */
-	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, block_ungated(b)) < 0)
-		return false;
-	/* Trap A4: the file may have left the target, whose copy would then confirm a flush. */
-	if (file_lease_in_doubt(f))
-		return false;
 	lag_resynced(f, c->no, c->to, c->at);
 	f->v->stats.repairs++;
 	repair_succeeded(f);
 	if (f->repair.run->filled == c->server[c->to] && f->repair.run->fill > 0)
 		f->repair.run->fill--;
-	return true;
 }
 
 /* True for background repair while nobody wants the file. */
@@ -189,14 +180,14 @@ void repair_on_copied(struct copy *c, enum copy_result result)
 	struct repair *r = f->repair.run;
 	uint64_t no = c->no;
 	unsigned to = c->to;
-	bool again = c->whole && result != COPY_DONE, done = false;
+	const bool done = result == COPY_DONE, again = c->whole && !done;
 	struct block *b;
 
 	repair_note_lost(c);
 	if (waits(f))
 		copy_pay(c);
-	if (result == COPY_DONE) {
-		done = copied(c);
+	if (done) {
+		copied(c);
 	} else if (result == COPY_AHEAD) {
 		lag_set_unclean(f, true); /* the next holder recovers the file, and decides by rank */
 	}

@@ -358,6 +358,13 @@ static struct reply_head head_of(const struct rpc *rpc, const struct msg *m)
 	}
 }
 
+/* Trap A4: a new disk, or a server that the file has left, has no seal, and obeys a holder that is fenced. So
+ * the success of these requests counts only under a lease that is certain. */
+static bool changes_replica(const struct rpc *rpc)
+{
+	return rpc->m.type == MSG_TYPE_seal || rpc->m.type == MSG_TYPE_install;
+}
+
 /* False: done() must not see the reply. *out says whether that is because of a seal. */
 static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct sealed *out)
 {
@@ -369,7 +376,7 @@ static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct seal
 	if (head.status == STATUS_STALE && f->lease.mode == LEASE_EXCLUSIVE) /* records may wait for it */
 		file_report(f, OUTCOME_DELETED);
 	if (head.seal <= f->lease.epoch)
-		return true;
+		return head.status != STATUS_OK || !changes_replica(rpc) || !file_lease_in_doubt(f);
 	peer_answered(f->v, m, head.status);
 	if (m->type == MSG_TYPE_seal_reply)
 		vol_log(f->v, "volume.seal",
