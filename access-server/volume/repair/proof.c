@@ -143,10 +143,10 @@ static bool except(struct repair *r, uint64_t no)
 			note_needs(r, whole); /* once these are listed, all others may be stale */
 			return false;
 		}
-		if (no == BLOCK_LOG && clean && !whole)
-			return false;
 		if (!file_list_varies(f))
 			r->alone |= whole != clean || (r->blank && slots_count(clean) < SITES_WANTED - 1);
+		if (!(whole & ~(1u << i))) /* only its previous disk had a confirmed record */
+			r->alone = true;
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
 		note_needs(r, whole);
