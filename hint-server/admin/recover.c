@@ -172,11 +172,11 @@ static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *wh
 {
 	struct catalog_log log;
 
-	if ((why != two_are_whole && why != all_in_reach) || !catalog_log(h->catalog, ino, &log))
+	if (!catalog_log(h->catalog, ino, &log))
 		return why;
 	if (takeovers_cannot_help(h, &log))
 		return NULL;
-	if (takeovers_find(h, &log).state < LOG_HOME_SILENT)
+	if ((why != two_are_whole && why != all_in_reach) || takeovers_find(h, &log).state < LOG_HOME_SILENT)
 		return why;
 	return "only its last commits are missing, and --accept-loss is not for those: a takeover gives up "
 	       "less";

@@ -423,6 +423,7 @@ struct scan {
 };
 struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx);
 struct scan *scan_start_listed(struct file *f, void (*done)(struct scan *s), void *ctx); /* all, and it asks */
+bool scan_is_stuck(const struct scan *s); /* no server that counts can speak for some blocks */
 void scan_free(struct scan *s);
 unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_index);
 /* The block, with the version that was found. */

@@ -18,6 +18,7 @@ struct scan_server {
 	struct scan *s;
 	server_id_t id;
 	unsigned sites;  /* bits: replica sites it is in */
+	bool unknown;    /* it has answered that it does not have the file completely */
 	uint64_t from;
 	bool answered;
 	unsigned lagged; /* bits: those in `sites` that had a stale bit in the range when it answered */
@@ -199,6 +200,21 @@ static void note_lag(struct scan_server *ss)
 			ss->lagged |= 1u << i;
 }
 
+static bool cannot_tell(const void *scan, server_id_t id)
+{
+	const struct scan *s = scan;
+
+	for (const struct scan_server *ss = s->server; ss < s->server + s->servers; ss++)
+		if (ss->id == id && ss->unknown)
+			return true;
+	return lag_unsynced(s->f, id);
+}
+
+bool scan_is_stuck(const struct scan *s)
+{
+	return !s->finished && slots_left(file_layout(s->f), cannot_tell, s) & slot_set(0);
+}
+
 static void server_ask(struct scan_server *ss);
 
 static bool on_list(struct rpc *rpc, const struct msg *m)
@@ -208,6 +224,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->f;
 	const struct msg_list_reply *r = &m->list_reply;
 
+	ss->unknown = r->status == STATUS_UNKNOWN;
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
 	if (r->status != STATUS_OK || lag_unsynced(f, ss->id))
 		return false;

@@ -108,6 +108,8 @@ static bool on_lost_page(const struct block *b, struct version asked)
 	DL_FOREACH(b->records, r)
 		if (version_eq(r->version, asked))
 			break;
+	if (r && file_slots(b->f) == 1 && r->off % PAGE_BYTES && (r->off + r->len) % PAGE_BYTES == 0)
+		unreadable_add(b->f, b->no, r->off / PAGE_BYTES); /* no copy will look for it */
 	if (!r || !unreadable_in_part(b->f, start + r->off, start + r->off + r->len))
 		return false;
 	if (r->logged)
@@ -167,7 +169,7 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		/* Part of a page with a wrong checksum was to be written. The replica needs the whole
 		 * block. */
 		b->want_stale |= (uint8_t)(1u << i);
-		b->stuck = b->stuck || file_slots(f) == 1 || on_lost_page(b, r->asked);
+		b->stuck = b->stuck || on_lost_page(b, r->asked) || file_slots(f) == 1;
 		prefer_those_ahead(b, i, r->asked);
 		lag_note_bad(f, b->no, b->server[i], PAGE_UNKNOWN);
 		return true;

@@ -187,6 +187,7 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 	if (status == STATUS_OK)
 		peer_acknowledged(c->f->v, m->src, r);
 	space_copy_answered(c->f->v, m->src, status);
+	c->stepped |= status == STATUS_OK && c->step;
 	if (status == STATUS_OK && c->step)
 		count_as_copied(c, (uint64_t)c->wanted * PAGE_BYTES);
 	if (status == STATUS_OK && c->step)

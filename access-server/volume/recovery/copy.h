@@ -40,6 +40,7 @@ struct copy {
 	enum priority priority;
 	bool whole;                    /* copies all pages, not only those with other checksums */
 	uint8_t spare;                 /* bits: replicas that are asked for pages that are bad at the source */
+	uint8_t passed_over;           /* bits: a recovery has dropped their versions, which may be newer */
 	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
 	                                * all spares were asked and none has more than the source */
 	bool completes_quorum;         /* ... even where the target can read its own, since a quorum needs it */
@@ -60,6 +61,7 @@ struct copy {
 	uint64_t missed;                   /* ... except from this one on, which the source lacks; or 0 */
 	uint8_t spares;                    /* `spare`, for each step anew */
 	uint32_t sent;                     /* pages of earlier steps */
+	bool stepped;                      /* the target has taken one, which has changed its version */
 	bool comparable;               /* the target could tell its checksums */
 	uint8_t *page;                 /* enum page_state of each */
 	uint32_t first, pages;         /* the range of pages to be read, */

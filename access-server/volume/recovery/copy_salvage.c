@@ -205,7 +205,7 @@ static bool on_spare_sums(struct rpc *rpc, const struct msg *m)
 	memset(c->fits, 0, DIV_UP(pages, 8));
 	/* A server without a session cannot answer, so it counts as missing. */
 	c->unasked = c->unasked || (r->status != STATUS_OK && r->status != STATUS_UNKNOWN);
-	c->newer = c->newer || (r->status == STATUS_OK && !c->step &&
+	c->newer = c->newer || (r->status == STATUS_OK && !c->step && !(c->passed_over >> c->spare_now & 1) &&
 	                        rank_cmp((struct rank){r->closed, r->version},
 	                                 (struct rank){c->at_closed, c->at}) > 0);
 	for (uint32_t p = 0; p < pages && r->status == STATUS_OK; p++)

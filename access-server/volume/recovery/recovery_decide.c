@@ -103,20 +103,6 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 	return true;
 }
 
-/* The same after a higher version was passed over. That one includes it, so it may have been flushed. With
- * every replica here, waiting tells no more: the highest version wins after all, and its page is lost. */
-static bool loses_page(struct recovery *r, struct rec_block *rb, unsigned from)
-{
-	const bool tells = rb->no == BLOCK_ATTR ? r->f->recovery.attr_wait_all : takers(rb) == file_slots(r->f);
-
-	if (!rb->unreadable || !tells || rb->no == BLOCK_LOG)
-		return false;
-	rb->also_bad = rb->unreadable | 1u << from;
-	rb->unreadable = 0;
-	judge(r, rb);
-	return true;
-}
-
 /* The same if another server is missing: the block is not closed, and gives errors until a recovery with all
  * three servers. The rest of the file can be used. If the missing one has a new disk, the operator decides. */
 static bool refused(struct recovery *r, struct rec_block *rb)
@@ -159,8 +145,8 @@ static unsigned target(struct recovery *r, const struct rec_block *rb)
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
-	if (lacking & rb->also_bad) /* another one may have the last readable page */
-		return (unsigned)__builtin_ctz(lacking & rb->also_bad);
+	if (lacking & rb->unreadable) /* another one may have the last readable page */
+		return (unsigned)__builtin_ctz(lacking & rb->unreadable);
 	for (unsigned to = 0; to < SLOTS; to++)
 		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
 			return to;
@@ -178,9 +164,9 @@ static void on_bad(struct recovery *r, struct rec_block *rb, const struct copy *
 		r->f->ino, c->no, c->server[c->from]);
 	if (c->bad && rec_holds(r->f, rb->good))
 		rb->must &= ~(1u << c->to); /* it becomes an exception after all */
-	else if (others)
+	else if (others && !c->bad)
 		rb->source = (unsigned)__builtin_ctz(others);
-	else if (!rb->also_bad && (passed_over(r, rb, c->from) || loses_page(r, rb, c->from) || refused(r, rb)))
+	else if (passed_over(r, rb, c->from) || refused(r, rb))
 		rec_progress(r);
 }
 
@@ -197,8 +183,12 @@ static void on_copied(struct copy *c, enum copy_result result)
 		rec_progress(r);
 	} else if (result == COPY_BAD && copy_missing(r, rb)) {
 		on_bad(r, rb, c);
-		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from && !rb->also_bad) {
+		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from) {
 			rec_attr_wait(r);
+			return;
+		}
+		if (c->stepped && rb->unreadable >> c->from & 1) { /* the target's listing no longer holds */
+			recovery_fail(r->f);
 			return;
 		}
 	}
@@ -244,9 +234,11 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	CHECK(c->from != c->to && (rb->good >> c->from & 1));
 	/* If two replicas or a quorum have this version it may have been flushed, so older data is obsolete,
 	 * and an unreadable page may be lost. If only one has it, it may be an unsynced write: then old pages
-	 * are kept as long as that is uncertain. */
+	 * are kept as long as that is uncertain. One that was passed over has built on this version, so that
+	 * counts as a second replica. */
 	c->spare = (uint8_t)(file_slots(r->f) & ~(1u << c->from | 1u << c->to));
-	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good) || rb->also_bad;
+	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good) || rb->unreadable;
+	c->passed_over = (uint8_t)rb->unreadable;
 	c->completes_quorum = !r->only_usual || !slots_contain(rb->good, file_listed(r->f));
 	c->completes_quorum &= !rec_holds(r->f, rb->good);
 	if (rb->no == BLOCK_LOG) /* reading it fails then */

@@ -55,7 +55,6 @@ struct rec_block {
 	unsigned good;          /* bits: replicas that have the winner */
 	unsigned left;          /* bits: those in `known` that had the block, or all of the file */
 	unsigned unreadable;    /* bits: the newest version there has a bad page, and does not count */
-	unsigned also_bad;      /* bits: all versions that may have been flushed have a bad page, on these */
 	unsigned must;          /* bits: replicas that must get the winner: their CLOSE is full */
 	bool judged;
 	bool waits;             /* too few replicas are known to decide */

@@ -8,6 +8,7 @@
 #include "access-server/volume/repair/resync.h"
 
 #define PROOFS_PEER 64 /* a server that comes back may have missed writes to all files that are held */
+#define BLANK_PAUSE NSEC_SEC /* between the recoveries of a file whose blocks wait for new disks */
 
 void prove_end(struct repair *r)
 {
@@ -277,7 +278,13 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	/* Some blocks wait for this server, and have to be decided by rank. So the file is recovered again,
-	 * with it. */
+	 * with it. A new disk decides nothing, but a flush may need it as a stand-in. */
+	if (f->recovery.partial && !m->seal_reply.complete && f->v->now < r->success_at + BLANK_PAUSE) {
+		prove_end(r);
+		r->turn++;
+		resync_schedule(f, LOOK_AGAIN);
+		return true;
+	}
 	if (f->recovery.partial) {
 		prove_end(r);
 		lag_set_unclean(f, true);

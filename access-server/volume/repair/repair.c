@@ -578,7 +578,8 @@ static void repair_run(struct file *f)
 	if (gives_up(r))
 		return;
 	bad_pages_take(f);
-	if (!lag_spread_runs(f)) {
+	/* A proof has found a complete server, and nobody to compare it with: only ranks can tell. */
+	if (!lag_spread_runs(f) || (r->scan && !r->blank && scan_is_stuck(r->scan))) {
 		lag_set_unclean(f, true);
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return;
