@@ -15,14 +15,19 @@ static slot_sets_t on_old_disks(struct hint *h, const struct catalog_layout *fil
 	                  &(struct new_disks){h, ino, stale});
 }
 
-/* A replica that has only missed a recovery or a move is marked in the same way, but is complete. */
+/* A replica that has only missed a recovery is marked in the same way, but is complete. One that a move or a
+ * restore has placed may not be, and counts as empty unless nothing else is left. */
 unsigned loss_empty_replicas(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale)
 {
-	unsigned empty = i->refill;
+	const unsigned placed =
+		(i->fields.moved0 ? 1u : 0) | (i->fields.moved1 ? 2u : 0) | (i->fields.moved2 ? 4u : 0);
+	unsigned empty = i->refill, new_disks;
 
 	for (unsigned k = 0; k < SLOTS; k++)
 		empty |= stale_whole(stale, k) ? 1u << k : 0;
-	return empty ? empty & catalog_new_disk_slots(h->catalog, i->fields.ino) : 0;
+	new_disks = empty ? empty & catalog_new_disk_slots(h->catalog, i->fields.ino) : 0;
+	empty = new_disks | (empty & placed);
+	return empty == SLOTS_STORED ? new_disks : empty;
 }
 
 bool loss_next_older(const struct stale_map *stale, unsigned whole, uint64_t *at, struct stale_run *run)

@@ -193,6 +193,7 @@ void refill_carry(struct catalog *c, const struct inode *i, struct stale_map *to
  * reclaims it, that one will give back a stale map of its own: so keep the mark as a flag. */
 void refill_keep(struct catalog *c, struct inode *i)
 {
+	const uint32_t moved[] = {i->moved0, i->moved1, i->moved2}; /* a restore may have emptied such a slot */
 	struct server_record s;
 	struct stale_map stale;
 
@@ -200,7 +201,7 @@ void refill_keep(struct catalog *c, struct inode *i)
 	(void)catalog_stale(c, i->ino, &stale);
 	for (unsigned k = 0; k < SITES_WANTED; k++)
 		if (stale_whole(&stale, k) &&
-		    (catalog_level(c) < LEVEL_MOVE_REFUSED || refill_has_new_disk(c, i, k)))
+		    (catalog_level(c) < LEVEL_MOVE_REFUSED || moved[k] || refill_has_new_disk(c, i, k)))
 			i->flags |= (uint8_t)(INO_REFILL_0 << k);
 	for (unsigned k = 0; k < stale.servers_n; k++)
 		if (is_newer(c, stale.servers[k], i->ino) && server_load(c, stale.servers[k], &s))

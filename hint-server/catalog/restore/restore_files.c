@@ -332,14 +332,16 @@ static void store(struct restore *r, struct restore_file *f)
 	inode_store(r->c, i);
 }
 
-/* A site that is absent may have got the file by a later move, and would refuse an earlier one for ever. */
-static void skip_moves(struct layout *l, unsigned absent_slots)
+/* A site that is absent may have got the file by a later move, and would refuse an earlier one for ever. What
+ * it has then counts for nothing, like a new disk. */
+static void skip_moves(struct restore_file *f, unsigned absent_slots)
 {
-	const uint32_t last = slots_last_move(l->moved);
+	const uint32_t last = slots_last_move(f->layout.moved);
 
 	for (unsigned k = 0; k < SLOTS; k++)
 		if (absent_slots >> k & 1)
-			l->moved[k] = last + MOVES_SKIPPED;
+			f->layout.moved[k] = last + MOVES_SKIPPED;
+	f->i.flags |= (uint16_t)((absent_slots & SLOTS_STORED) * INO_REFILL_0);
 }
 
 /* For a file that its servers cannot decide, or that one of two sites may have written alone. */
@@ -416,7 +418,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 	else
 		f->i.flags |= INO_UNCLEAN;
 	if (st.decides && !f->unchanged && sites_distinct(f->layout.site))
-		skip_moves(&f->layout, st.absent_slots);
+		skip_moves(f, st.absent_slots);
 	f->i.pages = s.pages;
 	store(r, f);
 	if (s.quorums != f->layout.usual) {
