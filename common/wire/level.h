@@ -97,6 +97,7 @@
 #define LEVEL_OTHER_WRITER 30   /* a grant tells if another server was the file's last writer */
 #define LEVEL_PARTIAL_USAGE 30  /* op_usage tells which files are recovered only in part */
 #define LEVEL_MOVE_REFUSED 30   /* a release whose move fails is refused, and flags no replica: op_move.c */
+#define LEVEL_REFUSED_MARKED 30 /* a release that shows a rolled-back disk marks its replica as stale */
 
 struct msg;
 

@@ -18,6 +18,7 @@ struct releases {
 	struct releases *prev, *next;
 	bool sent;
 	bool shows; /* it is sent without files, too */
+	nsec_t sent_at;
 	struct session_call call;
 	struct volume *v;
 	ticket_t ticket;
@@ -65,12 +66,28 @@ static bool is_final(enum status status)
 	return status != STATUS_OK && status != STATUS_BUSY && status != STATUS_NOT_LEADER;
 }
 
+static void note_shown(const struct releases *r)
+{
+	struct volume *v = r->v;
+	const nsec_t session_left = MAX(session_valid_until(v->session) - v->now, 0);
+
+	for (struct peer *p = v->rpc.peers; p; p = p->hh.next) {
+		if (!p->unshown_since || p->unshown_since > r->sent_at)
+			continue;
+		p->unshown_since = 0;
+		if (p->connected)
+			p->doubted_until = v->now + 2 * session_left;
+	}
+}
+
 static void on_answer(struct session_call *c, const struct msg *m)
 {
 	struct releases *r = container_of(c, struct releases, call);
 	enum status status;
 
 	DL_DELETE(r->v->lease.sent, r);
+	if (r->shows)
+		note_shown(r);
 	for (unsigned i = 0; i < r->n; i++) {
 		struct file *f = r->file[i];
 
@@ -116,6 +133,7 @@ static void send(struct releases *r)
 		return;
 	}
 	r->sent = true;
+	r->sent_at = r->v->now;
 	DL_APPEND(r->v->lease.sent, r);
 	m.op_releases.files = (struct span){r->bytes[0], n * RELEASE_BYTES};
 	m.op_releases.shown = shown(r->v);
@@ -164,10 +182,12 @@ static struct releases *next_message(struct volume *v, nsec_t wait)
 
 void releases_peer_down(struct volume *v, server_id_t peer)
 {
-	const struct peer *p = peer_get(v, peer);
+	struct peer *p = peer_get(v, peer);
 
-	if (p->connected && p->acked.journal)
-		next_message(v, GATHER)->shows = true;
+	if (!p->connected || !p->acked.journal)
+		return;
+	p->unshown_since = v->now;
+	next_message(v, GATHER)->shows = true;
 }
 
 static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)

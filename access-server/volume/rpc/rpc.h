@@ -38,6 +38,8 @@ struct peer {
 	struct peer_acked {
 		uint64_t boot, journal, receipt;
 	} acked, acked_before;
+	nsec_t unshown_since;  /* its connection broke then, and the catalog has not yet compared these; or 0 */
+	nsec_t doubted_until;  /* it was back before that: if it is refused, it serves until its session ends */
 	nsec_t latency;        /* average time of a read; 0: unknown */
 	bool owes_read;        /* it was asked for a read since it last answered one */
 	nsec_t silent_since;   /* when that was, or else the answer */

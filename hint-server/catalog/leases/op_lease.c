@@ -210,13 +210,21 @@ static bool stale_is_valid(struct catalog *c, const struct inode *i, const struc
 	return map && map_has_four_copies(map);
 }
 
-enum status op_release(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+/* The holder may have filled a disk that is gone since, and no flag would mark the one that has replaced it. */
+static bool is_move_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op,
+                            const struct stale_map *stale)
 {
-	const struct msg_op_release *op = &m->op_release;
+	if (reshapes(c, op))
+		return i->flags & INO_DISK_CAME || reshape_refused(c, i, op);
+	return moves(op) && move_release_refused(c, i, op, stale);
+}
+
+/* `refused`: a core server whose disk has gone back, or 0. */
+static enum status release(struct catalog *c, const struct msg_op_release *op, server_id_t refused)
+{
 	struct stale_map stale;
 	struct inode i;
 
-	(void)reply;
 	if (op->to > LEASE_EXCLUSIVE || op->size > FILE_BYTES_MAX || op->told.epoch > op->epoch)
 		return STATUS_INVALID;
 	if (!inode_load(c, op->ino, &i))
@@ -229,12 +237,11 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
-	if (shown_take(c, op->shown, c->session.project != 0) != STATUS_OK) {
+	if (shown_take(c, op->shown, c->session.project != 0, &refused) != STATUS_OK) {
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
-	if (reshapes(c, op) ? reshape_refused(c, &i, op)
-	                    : moves(op) && move_release_refused(c, &i, op, &stale)) {
+	if (is_move_refused(c, &i, op, &stale)) {
 		stale_fini(&stale);
 		return STATUS_MOVED;
 	}
@@ -258,24 +265,32 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	}
 	if (op->to != LEASE_EXCLUSIVE)
 		end_hold(c, &i, op);
+	if (op->to != LEASE_EXCLUSIVE && refused)
+		refill_mark_refused(c, &i, refused);
 	if (i.sharing & SHARING_STAMPED)
 		pins_released(c, &i, op);
 	inode_store(c, &i);
 	return STATUS_OK;
 }
 
+enum status op_release(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	return release(c, &m->op_release, 0);
+}
+
 enum status op_releases(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_releases *op = &m->op_releases;
 	struct cursor cur = {op->files.p, op->files.len, false};
+	server_id_t refused = 0;
 	struct msg one;
 
 	if (op->files.len % RELEASE_BYTES != 0 ||
-	    shown_take(c, op->shown, c->session.project != 0) != STATUS_OK)
+	    shown_take(c, op->shown, c->session.project != 0, &refused) != STATUS_OK)
 		return STATUS_INVALID;
 	(void)reply_bytes(reply, op->files.len + 1); /* reserves enough: a release is longer than its refusal */
 	while (release_take(&cur, op->session, &one)) {
-		enum status status = op_release(c, &one, reply);
+		enum status status = release(c, &one.op_release, refused);
 
 		if (status != STATUS_OK)
 			reply_refuse(reply, one.op_release.ino, status);

@@ -224,6 +224,24 @@ static void name_server(struct catalog *c, struct inode *i, server_id_t id)
 	stale_fini(&stale);
 }
 
+static void mark_server(struct catalog *c, struct inode *i, const struct server_record *s)
+{
+	if (names_servers(c, i))
+		name_server(c, i, s->id);
+	else
+		flag_site(i, s->site);
+	if (i->holder == 0)
+		refill_apply(c, i);
+}
+
+void refill_mark_refused(struct catalog *c, struct inode *i, server_id_t id)
+{
+	struct server_record s;
+
+	if (catalog_level(c) >= LEVEL_REFUSED_MARKED && inode_is(i, S_IFREG) && server_load(c, id, &s))
+		mark_server(c, i, &s);
+}
+
 static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 {
 	struct inode i;
@@ -233,12 +251,9 @@ static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 		return;
 	i.whole = 0;
 	pins_due(c, &i);
-	if (names_servers(c, &i))
-		name_server(c, &i, s->id);
-	else
-		flag_site(&i, s->site);
-	if (i.holder == 0)
-		refill_apply(c, &i);
+	mark_server(c, &i, s);
+	if (i.holder && catalog_level(c) >= LEVEL_MOVE_REFUSED)
+		i.flags |= INO_DISK_CAME;
 	inode_store(c, &i);
 }
 

@@ -151,6 +151,7 @@ void inode_set_holder(struct catalog *c, struct inode *i, session_id_t holder)
 	if (i->holder != 0)
 		db_del(c, &k);
 	i->holder = holder;
+	i->flags &= (uint16_t)~INO_DISK_CAME;
 	if (holder != 0) {
 		k = key2('h', holder, i->ino);
 		db_mark(c, &k);

@@ -144,6 +144,7 @@ enum inode_flag { /* of struct inode */
 	INO_UNWRITTEN = 4096, /* its last holder took it to restore a replica, and announced no write */
 	INO_LOG = 8192,       /* has an intent log */
 	INO_ACCEPTING = 16384, /* with INO_RECOVER: the grant came after the operator had accepted a loss */
+	INO_DISK_CAME = 32768, /* a disk was replaced during this hold, perhaps at the target of a move */
 };
 
 enum inode_pinning {

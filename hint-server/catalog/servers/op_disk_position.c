@@ -65,7 +65,7 @@ static bool is_receipt(struct catalog *c, server_id_t id, uint64_t boot, uint64_
 }
 
 /* A member has its receipt in the place of the start counter. */
-static bool take(struct catalog *c, struct cursor *cur, bool member)
+static bool take(struct catalog *c, struct cursor *cur, bool member, server_id_t *refused)
 {
 	server_id_t id = cursor_u32(cur);
 	uint64_t boot = cursor_u64(cur), start = cursor_u64(cur), journal = cursor_u64(cur);
@@ -81,6 +81,7 @@ static bool take(struct catalog *c, struct cursor *cur, bool member)
 	if (s.boot != boot) {
 		if (boot != 0 && s.past[0] == boot && journal > s.began)
 			condemn(c, &s);
+		*refused = s.flags & CATALOG_SERVER_REFUSED ? id : *refused;
 		return true;
 	}
 	if (start > s.start || journal > s.journal) {
@@ -93,18 +94,20 @@ static bool take(struct catalog *c, struct cursor *cur, bool member)
 
 enum status op_shown(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
+	server_id_t refused;
+
 	(void)reply;
-	return shown_take(c, m->op_shown.shown, false);
+	return shown_take(c, m->op_shown.shown, false, &refused);
 }
 
-enum status shown_take(struct catalog *c, struct span shown, bool member)
+enum status shown_take(struct catalog *c, struct span shown, bool member, server_id_t *refused)
 {
 	struct cursor cur = {shown.p, shown.len, false};
 
 	if (shown.len % CATALOG_SHOWN_BYTES != 0)
 		return STATUS_INVALID;
 	while (cur.left > 0)
-		if (!take(c, &cur, member))
+		if (!take(c, &cur, member, refused))
 			return STATUS_INVALID;
 	return STATUS_OK;
 }

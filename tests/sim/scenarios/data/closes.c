@@ -252,10 +252,13 @@ void scenario_a8_target_closing(struct cluster *c)
 	stage_end(c);
 }
 
+/* From LEVEL_MOVE_REFUSED on, the catalog refuses such a move as well. */
 void shape_closes_spare(struct shape *s)
 {
 	shape_closes(s);
 	s->sites = 4;
+	s->old_programs = s->previous = true;
+	shape_begin_below(s, LEVEL_MOVE_REFUSED);
 }
 
 /* A replica moves to another site. The first server there gets a new disk after its close, while the second one
