@@ -1,0 +1,1 @@
+"""Servers whose files are damaged."""
