@@ -99,4 +99,8 @@ enum catalog_bug {
 	CATALOG_BUG_KEEPS_FOR_DELETED, /* A4: copies wait for the move of a file that has no name */
 	CATALOG_BUG_FAILED_MOVE_ACCEPTED, /* A4: a release whose move fails is accepted at every level */
 	CATALOG_BUG_UNCOMPARED_SERVES,    /* A4: no grant marks the replica that such a release has flagged */
+	CATALOG_BUG_TARGET_REPLACED, /* A8: a move is carried out although its target has got a new disk */
+	CATALOG_BUG_ROLLBACK_SERVES, /* A8: a release that shows a rolled-back disk marks nothing */
+	CATALOG_BUG_MOVES_BESIDE_LAG, /* A4: the catalog moves a replica while another one lags */
+	CATALOG_BUG_STAYS_UNFLAGGED, /* A4: below level 30 a failed move does not flag the replica that stays */
 };

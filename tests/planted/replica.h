@@ -33,4 +33,6 @@ enum replica_bug {
 	REPLICA_BUG_SEAL_UNORDERED,  /* B17: seals and writes pass one another while they wait for the index */
 	REPLICA_BUG_COLLECTS_FOURTH, /* F4: the collector deletes the fourth copy */
 	REPLICA_BUG_LEFT_IS_NEW,     /* A4: a file that was deleted here is written like a new one */
+	REPLICA_BUG_SEALED_COLLECTED, /* A15: a file that has left is deleted although it was sealed since */
+	REPLICA_BUG_CLOSES_UNSEALED, /* A8: a close is accepted above the seal */
 };

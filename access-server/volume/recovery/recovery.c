@@ -238,8 +238,10 @@ static void zero_block(struct file *f, const struct rec_block *rb, const struct 
 		from = ALIGN_UP(from, PAGE_BYTES); /* it cannot be written in part */
 	zeros.off = (uint32_t)(from - start);
 	zeros.len = (uint32_t)(start + bytes - from);
-	if (from < start + bytes && b)
-		writer_add(b, &zeros);
+	if (from == start + bytes || !b)
+		return;
+	TRACE("recovery.cuts file block epoch", f->ino, rb->no, f->lease.epoch, 0);
+	writer_add(b, &zeros);
 }
 
 static void log_accepted(struct recovery *r)

@@ -29,6 +29,11 @@ static void on_closing(struct cluster *c, const uint64_t v[4])
 	check_committed_closing(c, v[0], v[2]);
 }
 
+static void on_cut(struct cluster *c, const uint64_t v[4])
+{
+	check_committed_cuts(c, v[0], v[1], v[2]);
+}
+
 static void on_recovered(struct cluster *c, const uint64_t v[4])
 {
 	if (v[2])
@@ -49,6 +54,7 @@ static const struct probe probes[] = {
 	{"durable", RARE_PATHS, on_durable},
 	{"doubt", RARE_PATHS, on_doubt},
 	{"recovery.close", RARE_PATHS, on_closing},
+	{"recovery.cuts", RARE_PATHS, on_cut},
 	{"recovery.done", RARE_PATHS, on_recovered},
 	{"write.stand_in", RARE_STAND_IN, NULL},
 	{"recovery.waits_whole", RARE_WAITS_WHOLE, NULL},

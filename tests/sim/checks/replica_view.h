@@ -49,6 +49,7 @@ struct view_disk {
 
 struct replica_view {
 	uint64_t applied; /* of the catalog that was read last */
+	bool refilling;   /* ... it has not yet marked all files for a new disk */
 	struct view_disk disk[NODES_MAX];
 	struct view_file file[VIEW_FILES];
 };

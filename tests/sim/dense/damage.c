@@ -91,6 +91,7 @@ static bool may_lose_disk(struct dense *d, const struct node *n)
 	if (!meet && !d->settings->beyond)
 		return false;
 	d->beyond |= !meet || !within;
+	d->beyond |= d->disk_lost && d->moves && d->settings->older; /* it may be the target (trap A8) */
 	d->disk_lost = true;
 	return true;
 }
@@ -105,20 +106,21 @@ static bool rollback_shows(const struct dense *d, const struct node *n)
 	return catalog && catalog_server(catalog, n->id, &s) && s.journal > d->image_journal[n->index];
 }
 
-/* One that does not show may serve old data, so nothing but progress is demanded of such a run. */
+/* One that does not show counts in a recovery, which may then lose data if a further replica is missing. Below
+ * LEVEL_REFUSED_MARKED it may also serve old data, so only progress is demanded there. */
 static void roll_back(struct dense *d, struct node *n)
 {
 	const bool shows = rollback_shows(d, n);
 
-	if ((!shows && !d->settings->beyond) || !may_lose_disk(d, n))
+	if ((!shows && (!d->settings->beyond || d->disk_lies || d->settings->local)) || !may_lose_disk(d, n))
 		return;
 	node_crash(n, true);
 	node_restore(n);
 	if (shows)
 		return;
-	d->beyond = true;
+	d->beyond = d->disk_lies = true;
 	check_committed_excuse(d->c);
-	for (uint32_t file = 0; file < d->c->hist.files; file++)
+	for (uint32_t file = 0; file < d->c->hist.files && d->settings->older; file++)
 		d->c->hist.file[file].given_up = true;
 }
 
@@ -175,24 +177,31 @@ static void spoil_page(struct dense *d, struct node *n, const struct step *s)
 	d->spoiled = n->rotted = true;
 }
 
+static bool is_sound_somewhere(const struct view_place *place, const struct view_replicas *r, struct version v,
+                               uint64_t spoiled)
+{
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (r->complete >> k & 1 && !(spoiled >> place->at[k]->index & 1) &&
+		    version_eq(r->rank[k].version, v))
+			return true;
+	return false;
+}
+
+/* A recovery may choose the committed version, or any later one. */
 static bool has_sound_replica(const struct dense *d, uint32_t file, unsigned b, uint64_t spoiled)
 {
 	const struct view_file *f = dense_file(d, file);
-	struct view_replicas r;
-	struct version newest;
 
-	if (!f)
+	if (!f || f->moving || d->moves) /* a move does not read the replicas that stay */
 		return false;
-	r = view_replicas(committed_view(d->c), f, b);
-	newest = committed_block(d->c, f, b).version;
+	const struct view_replicas r = view_replicas(committed_view(d->c), f, b);
+	const struct version committed = committed_block(d->c, f, b).version;
+
 	for (unsigned k = 0; k < SLOTS; k++)
-		if (r.complete >> k & 1 && version_cmp(r.rank[k].version, newest) > 0)
-			newest = r.rank[k].version; /* no recovery can tell that it was not flushed */
-	for (unsigned k = 0; k < SLOTS; k++)
-		if (r.complete >> k & 1 && !(spoiled >> f->place[b].at[k]->index & 1) &&
-		    version_eq(r.rank[k].version, newest))
-			return true;
-	return false;
+		if (r.complete >> k & 1 && version_cmp(r.rank[k].version, committed) >= 0 &&
+		    !is_sound_somewhere(&f->place[b], &r, r.rank[k].version, spoiled))
+			return false;
+	return r.complete != 0;
 }
 
 /* In these runs the newest version may be on one replica, and count all the same. */
@@ -206,6 +215,16 @@ static bool is_at_risk(const struct dense *d, uint64_t spoiled)
 	return spoiled && (spoiled & (spoiled - 1) || d->disk_lost || trusts_one_replica(d));
 }
 
+/* A bad page can make a recovery drop a version, and with it the good copy of another page. */
+static uint64_t spoiled_in_block(const struct spoiled_page *pages, uint32_t page)
+{
+	uint64_t servers = 0;
+
+	for (uint32_t k = 0; k < BLOCK_PAGES && pages[page].servers; k++)
+		servers |= pages[page - page % BLOCK_PAGES + k].servers;
+	return servers;
+}
+
 void damage_note_losses(struct dense *d)
 {
 	struct history *h = &d->c->hist;
@@ -214,13 +233,14 @@ void damage_note_losses(struct dense *d)
 		for (uint32_t page = 0; page < hist_file_blocks(h) * BLOCK_PAGES; page++) {
 			const uint64_t spoiled = d->page[hist_family(h, file)][page].servers;
 
-			if (is_at_risk(d, spoiled) &&
+			if (is_at_risk(d, spoiled_in_block(d->page[hist_family(h, file)], page)) &&
 			    (h->file[file].first || trusts_one_replica(d) ||
 			     !has_sound_replica(d, file, page / BLOCK_PAGES, spoiled)))
 				d->page[file][page].lost = true;
 		}
 	}
 	d->beyond |= d->disk_lost && (d->spoiled || d->attributes_spoiled);
+	d->beyond |= d->settings->local && d->spoiled; /* an intent log may cover a part of a lost page */
 	/* The size of a file whose newest attribute record is lost is a guess, and so is what lies beyond. */
 	for (uint32_t file = 0; file < h->files && is_at_risk(d, d->attributes_spoiled); file++)
 		h->file[file].given_up = true;

@@ -20,7 +20,7 @@ static void give_up_file(struct dense *d, uint32_t file)
 {
 	struct cluster *c = d->c;
 
-	world_trace(&c->w, "no replica of file %u has only old disks, so the run ends", file);
+	world_trace(&c->w, "only a rescue could get file %u back, so the run ends", file);
 	stage_stop(c);
 }
 
@@ -29,7 +29,7 @@ static void apply_remedies(struct dense *d)
 	if (d->settings->local)
 		dense_play(d, (struct step){.kind = STEP_TAKE_OVER});
 	for (uint32_t file = 0; file < d->c->hist.files; file++) {
-		if (damage_blocks_recovery(d, file) && damage_left_nothing(d, file))
+		if (damage_blocks_recovery(d, file) && (d->disk_lies || damage_left_nothing(d, file)))
 			give_up_file(d, file);
 		dense_play(d, (struct step){STEP_ACCEPT_LOSS, {file}});
 	}

@@ -3,6 +3,7 @@
 
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/operators/shapes.h"
+#include "tests/sim/world/sim_disk.h"
 
 static enum simnet_verdict on_message(void *ctx, struct node *from, struct node *to, const struct msg *m,
                                       nsec_t *delay)
@@ -149,6 +150,8 @@ bool faults_play(struct dense *d, const struct step *s)
 		play_process(n, s);
 	} else if (s->kind <= STEP_PASS) {
 		play_network(d, n, s);
+	} else if (n->kind == SERVER_CORE && s->kind == STEP_SLOW_DISK) {
+		sim_disk_set_faults(n->disk, &(struct sim_disk_faults){.sync_ns = s->arg[1] * NSEC_MSEC});
 	} else if (n->kind == SERVER_CORE && s->kind == STEP_UNFILL) {
 		core_unfill(n);
 	} else if (n->kind == SERVER_CORE && !n->blank) {

@@ -42,6 +42,7 @@ static void move(struct dense *d, const struct step *s)
 	if (!f || !dense_is_awake(host) || !host->volume || !s->arg[2] || !s->arg[3] ||
 	    s->arg[2] == s->arg[3] || MAX(s->arg[2], s->arg[3]) > d->c->shape.sites)
 		return;
+	d->moves = true;
 	(void)vol_move(host->volume, f->ino, (uint16_t)s->arg[2], (uint16_t)s->arg[3], 0);
 	node_after(host);
 }
@@ -64,6 +65,8 @@ static void accept_loss(struct dense *d, struct node *leader, uint32_t file)
 	d->accepted |= !refusal;
 	if (!refusal && d->settings->local)
 		give_up_logs(d);
+	if (!refusal && d->c->restored) /* the invariant does not know what was committed before */
+		d->c->hist.file[file].given_up = true;
 	node_after(leader);
 }
 
@@ -101,6 +104,8 @@ static void restore(struct dense *d, const struct step *s)
 	    d->settings->older || d->settings->local || d->settings->classes ||
 	    hist_file_blocks(&c->hist) != FILE_BYTES >> FILE_BLOCK_SHIFT)
 		return;
+	d->beyond =
+		d->disk_lost && s->kind == STEP_RESTORE_CUT; /* the absent server may count as a second one */
 	restoring = d;
 	d->restore = *s;
 	d->restorer->before_question = s->kind == STEP_RESTORE ? NULL : disturb_restore;

@@ -46,7 +46,9 @@ struct dense {
 
 	bool beyond;    /* more was lost than P1 allows, so the operator may have to accept that */
 	bool disk_lost; /* at any time */
+	bool disk_lies; /* one has gone back, and the catalog cannot notice */
 	bool accepted;  /* the operator has accepted a loss */
+	bool moves;     /* a replica may move to another site at any time */
 	bool log_spoiled;
 	uint64_t attributes_spoiled; /* servers, a bit for each index */
 	struct spoiled_page {

@@ -72,6 +72,7 @@
 	X(DROP, "server %u loses every %t") \
 	X(DELAY, "for server %u every %t takes %u ms longer") \
 	X(PASS, "the messages of server %u pass again") \
+	X(SLOW_DISK, "every sync of the disk of server %u takes %u ms") \
 	X(FILL, "the disk of server %u is full but for %u KiB") \
 	X(UNFILL, "the disk of server %u has space again") \
 	X(CHECKPOINT, "server %u writes a checkpoint") \

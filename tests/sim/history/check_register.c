@@ -158,14 +158,19 @@ static void make_safe(struct state *s, unsigned at)
 	s->n -= at;
 }
 
-/* A sync that began at `begun` covers what the mount was told before that it had written. */
-static void sync_mount(const struct check *c, struct state *s, uint32_t mount, uint32_t begun)
+/* A sync that began at `begun` covers what the mount was told before that it had written. A handle
+ * that was opened after a loss answers for nothing before that, since the old handles have reported it. */
+static void sync_mount(const struct check *c, struct state *s, uint32_t sync)
 {
+	const uint32_t mount = c->ops[sync].mount, begun = c->begun[sync];
+
 	for (unsigned i = s->n; i-- > 0;) {
 		uint32_t op = s->item[i].op;
 
 		if (op == NO_OP || c->ops[op].mount != mount || c->returned[op] > begun)
 			continue;
+		if (c->told[op] && c->told[op] < c->ops[sync].opened)
+			return;
 		make_safe(s, i);
 		return;
 	}
@@ -260,7 +265,7 @@ static void return_write(struct check *c, unsigned slot)
 			place(c, &c->now.s[k], slot, 0, 0);
 	}
 	for (unsigned k = 0; c->ops[op].sync && k < c->next.n; k++) {
-		sync_mount(c, &c->next.s[k], c->ops[op].mount, c->begun[op]);
+		sync_mount(c, &c->next.s[k], op);
 		sync_own(&c->next.s[k], op);
 	}
 }
@@ -299,7 +304,7 @@ static void return_sync(struct check *c, unsigned slot)
 	for (unsigned k = 0; k < c->now.n; k++) {
 		struct state s = c->now.s[k];
 
-		sync_mount(c, &s, c->ops[op].mount, c->begun[op]);
+		sync_mount(c, &s, op);
 		emit(c, &s);
 	}
 }

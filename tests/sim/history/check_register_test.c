@@ -204,6 +204,8 @@ Test(register, lost_handles_stay_lost)
 	BROKEN("w1=5 L1 o2 t r4=0 r3=0");
 	BROKEN("w1=5 o2 L1 t r4=0 r2=0");
 	BROKEN("w1=5 L1 o2 w2=6 t r4=0 r2=0");
+	HOLDS("w1=5 L1 o2 s2 t r4=0");
+	BROKEN("w1=5 o2 L1 s2 t r4=0");
 }
 
 Test(register, readers_go_on_but_cannot_hide_a_loss)

@@ -66,6 +66,19 @@ static bool may_be_cut(const struct check *k, uint32_t evidence, uint32_t stat, 
 	return false;
 }
 
+/* True if the mount ended its handles in between. Those that are opened later answer for nothing before. */
+static bool lost_between(const struct check *k, uint32_t write, const struct hist_op *sync)
+{
+	for (uint32_t i = k->returned[write]; i < sync->opened; i++) {
+		const struct hist_event *e = &k->h->event[i];
+
+		if (e->type == HIST_LOSS && k->h->loss[e->arg].mount == sync->mount &&
+		    k->h->loss[e->arg].file == sync->file)
+			return true;
+	}
+	return false;
+}
+
 /* Synced before `stamp`, by itself or by its mount. */
 static bool synced(const struct check *k, uint32_t write, uint32_t stamp)
 {
@@ -75,7 +88,7 @@ static bool synced(const struct check *k, uint32_t write, uint32_t stamp)
 		const struct hist_op *o = &k->h->op[i];
 
 		if (o->type == HIST_SYNC && o->file == w->file && o->mount == w->mount &&
-		    k->begun[i] > k->returned[write] && k->returned[i] < stamp)
+		    k->begun[i] > k->returned[write] && k->returned[i] < stamp && !lost_between(k, write, o))
 			return true;
 	}
 	return w->sync;
