@@ -64,6 +64,9 @@ void collect_deleted(struct change *c)
 	if (c->req.result != 0)
 		return;
 	c->r->stats.files_deleted++;
+	if (leaving)
+		TRACE("collect.left file server level", f->file, c->r->config.server,
+		      c->r->env->levels.cluster, 0);
 	file_deleted(f, leaving);
 	scrub_note_deleted(c->r, f->file);
 }

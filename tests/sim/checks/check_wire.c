@@ -13,6 +13,7 @@ struct wire_key {
 struct wire_seal {
 	struct wire_key key;
 	uint64_t seal;
+	bool deleted; /* with its file, so the next seal may be lower */
 	UT_hash_handle hh;
 };
 
@@ -151,7 +152,8 @@ void check_wire_sent(struct cluster *c, const struct node *from, const struct ms
 	} else if (m->type == MSG_TYPE_seal_reply && m->seal_reply.status == STATUS_OK) {
 		struct wire_seal *s = seal_of(&c->wire, m->seal_reply.file, m->src);
 
-		s->seal = MAX(s->seal, m->seal_reply.epoch);
+		s->seal = MAX(s->deleted ? 0 : s->seal, m->seal_reply.epoch);
+		s->deleted = false;
 	}
 }
 
@@ -163,6 +165,15 @@ void check_wire_forget(struct check_wire *w, server_id_t server)
 		if (s->key.with == server)
 			s->seal = 0;
 	}
+}
+
+void check_wire_left(struct cluster *c, uint64_t file, server_id_t server, bool noted)
+{
+	struct wire_seal *s = seal_of(&c->wire, file, server);
+
+	s->deleted = true;
+	if (!noted || c->restored)
+		s->seal = 0;
 }
 
 void check_wire_fini(struct check_wire *w)

@@ -49,7 +49,13 @@ static void on_doubt(struct cluster *c, const uint64_t v[4] UNUSED)
 	check_committed_doubted(c);
 }
 
+static void on_left(struct cluster *c, const uint64_t v[4])
+{
+	check_wire_left(c, v[0], (server_id_t)v[1], v[2] >= LEVEL_DELETIONS);
+}
+
 static const struct probe probes[] = {
+	{"collect.left", RARE_PATHS, on_left},
 	{"write.flushed", RARE_PATHS, on_flushed},
 	{"durable", RARE_PATHS, on_durable},
 	{"doubt", RARE_PATHS, on_doubt},
