@@ -52,7 +52,7 @@ static bool was_replaced(const void *c, server_id_t id)
 
 /* An accepted loss needs one replica whose disks are all the old ones, and undamaged, since the leader does not
  * know how far a new one has been filled. Otherwise only `distcloud rescue` helps. */
-bool damage_left_nothing(const struct dense *d, uint32_t file)
+bool damage_left_nothing(const struct dense *d, uint64_t ino)
 {
 	struct catalog *catalog = stage_catalog(d->c);
 	struct catalog_layout l;
@@ -60,7 +60,7 @@ bool damage_left_nothing(const struct dense *d, uint32_t file)
 	unsigned always = SLOTS_ALL;
 	slot_sets_t old;
 
-	if (!stage_inode(d->c, file, &i) || !catalog_layout(catalog, &i, &l))
+	if (!catalog || !catalog_inode(catalog, ino, &i) || !catalog_layout(catalog, &i, &l))
 		return false;
 	old = slots_left((struct map_layout){l.map, l.site}, was_replaced, d->c);
 	FOR_EACH_SLOT_SET(slots, old)

@@ -30,28 +30,30 @@ static void apply_remedies(struct dense *d)
 	if (d->settings->local)
 		dense_play(d, (struct step){.kind = STEP_TAKE_OVER});
 	for (uint32_t file = 0; file < d->c->hist.files; file++) {
-		if (damage_blocks_recovery(d, file) && (d->disk_lies || damage_left_nothing(d, file)))
+		if (damage_blocks_recovery(d, file) &&
+		    (d->disk_lies || damage_left_nothing(d, d->c->hist.file[file].ino)))
 			give_up_file(d, file);
 		dense_play(d, (struct step){STEP_ACCEPT_LOSS, {file}});
 	}
 }
 
-/* A clone becomes a file of the history only when its maker has read it. */
-static void accept_loss_of_new_clone(struct dense *d, uint64_t ino)
+/* A clone becomes a file of the history only when its maker has read it, and ceases to be one when the images
+ * are given up. */
+static void accept_loss_of_clone(struct dense *d, uint64_t ino)
 {
 	struct node *leader = stage_leader(d->c);
 	const char *refusal;
 
 	for (uint32_t file = 0; file < d->c->hist.files; file++)
-		if (d->c->hist.file[file].ino == ino)
+		if (d->c->hist.file[file].ino == ino && !d->c->hist.file[file].gone)
 			return;
 	if (!leader)
 		return;
 	refusal = hint_accept_loss(leader->hint, ino);
-	world_trace(&d->c->w, "the loss of the new clone: %s", refusal ? refusal : "accepted");
+	world_trace(&d->c->w, "the loss of the clone: %s", refusal ? refusal : "accepted");
 	d->accepted |= !refusal;
-	if (refusal && map_safety(catalog_map(stage_catalog(d->c))).copies == 1)
-		give_up_file(d, d->c->hist.files); /* drains have left one disk, and that was lost */
+	if (refusal && damage_left_nothing(d, ino))
+		give_up_file(d, d->c->hist.files);
 	node_after(leader);
 }
 
@@ -62,7 +64,7 @@ static int finish(struct dense *d, struct client *cl)
 
 	for (unsigned n = 0; rc == -ETIMEDOUT && d->beyond && n < REMEDIES_MAX && !d->c->w.failed; n++) {
 		apply_remedies(d);
-		accept_loss_of_new_clone(d, cl->req.ino);
+		accept_loss_of_clone(d, cl->req.ino);
 		rc = stage_finish(cl, PATIENCE);
 	}
 	if (rc == -ETIMEDOUT)
