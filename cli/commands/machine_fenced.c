@@ -28,14 +28,14 @@ static const char *const state_text[] = {
 };
 
 /* If several machines have the name, all of them have to be fenced. */
-static struct fenced_request access_servers(const struct machine_list *machines)
+static struct fenced_request access_servers(const struct cluster_status *status,
+                                            const struct machine_list *machines)
 {
+	const struct server_list servers = machines_to_fence(status, machines);
 	struct fenced_request request = {0};
 
-	FOR_EACH_IN(machine, machines)
-		FOR_EACH_IN(server, &machine->servers)
-			if (server->kind == SERVER_ACCESS)
-				numbers_append(ctl_arena(), &request.servers, server->id);
+	FOR_EACH_IN(server, &servers)
+		numbers_append(ctl_arena(), &request.servers, server->id);
 	return request;
 }
 
@@ -86,7 +86,7 @@ static enum ctl_exit run(struct ctl *c, const char *name)
 		result.why = "no machine has that name or address; see distcloud machine list";
 		return print_result(c, &result);
 	}
-	request = access_servers(&named);
+	request = access_servers(status, &named);
 	for (;; ask_pause(c->ask, ASK_EVERY)) {
 		CTL_ARENA_SCOPE;
 		struct fenced_reply reply;

@@ -282,6 +282,47 @@ struct machine_list machines_called(const struct machine_list *machines, const c
 	return found;
 }
 
+static bool has_access_server(const struct machine *machine)
+{
+	FOR_EACH_IN(server, &machine->servers)
+		if (server->kind == SERVER_ACCESS)
+			return true;
+	return false;
+}
+
+/* Machines from one image share a host name, so that is not enough. Behind NAT an access server does not have
+ * the address of the other servers, and only its id tells. */
+static bool may_run_on(const struct status_server *access, const struct machine *machine)
+{
+	char its[ADDR_TEXT_MAX], host[ADDR_TEXT_MAX];
+
+	host_of(access, its);
+	FOR_EACH_IN(server, &machine->servers) {
+		if (server == access)
+			return true;
+		if (!access->has.host_name || !server->has.host_name ||
+		    strcmp(access->site, server->site) != 0 || !same_text(access->host_name, server->host_name))
+			continue;
+		host_of(server, host);
+		if (same_text(host, its) ||
+		    (id_range(access->id) == id_range(server->id) && !has_access_server(machine)))
+			return true;
+	}
+	return false;
+}
+
+struct server_list machines_to_fence(const struct cluster_status *status, const struct machine_list *machines)
+{
+	struct server_list found = {0};
+
+	FOR_EACH_IN(server, &status->servers)
+		FOR_EACH_IN(machine, machines)
+			if (server->kind == SERVER_ACCESS && !servers_find(&found, server->id) &&
+			    may_run_on(server, machine))
+				LIST_APPEND(ctl_arena(), &found, server);
+	return found;
+}
+
 const struct machine *machine_with(const struct machine_list *machines, const struct certs_reply *certs,
                                    server_id_t id)
 {

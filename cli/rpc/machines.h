@@ -26,6 +26,9 @@ DEFINE_LIST(machine_list, struct machine);
 struct machine_list machines_of(const struct cluster_status *status, const struct certs_reply *certs);
 /* Some of them, also those with that address. */
 struct machine_list machines_called(const struct machine_list *machines, const char *name);
+/* The access servers of these machines, and those that may run there under another name: one that has not
+ * restarted since a rename, or that of a reinstallation with the same host name and address (trap H3). */
+struct server_list machines_to_fence(const struct cluster_status *status, const struct machine_list *machines);
 
 /* The machine of a server, also of one of which only a certificate is left. NULL: none. */
 const struct machine *machine_with(const struct machine_list *machines, const struct certs_reply *certs,

@@ -100,8 +100,8 @@ def adopt(cities):
     heir.says("distcloud disk adopt --yes /srv/nvme/core", "nothing to do")
     heir.run(HOLD_LOCK.format("/datastore/locked"))
     lists(first, ("st3", [39]), ("st3-5", [31, 58, 59]))
-    first.says("distcloud machine fenced st3", "yes: access server 39")
-    first.soon_says("distcloud --timeout 1s machine fenced st3-5", "no: access server 59", well=(1,))
+    for name in ("st3", "st3-5"):       # a cluster manager may know the successor by its host name
+        first.soon_says(f"distcloud --timeout 1s machine fenced {name}", "no: ", "access server 59 has a session", well=(1,))
     first.run("distcloud machine remove --yes st3")
     first.healthy(10)
     reader.compare(heir)

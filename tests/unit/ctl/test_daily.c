@@ -110,12 +110,12 @@ Test(machines, an_ipv6_address_is_the_same_in_every_spelling)
 
 /* Each server is "id kind address machine host-name certificate state" in one site, with - for no name. Without
  * a host name it has no record. A certificate that begins with + is a member's. */
-static const char *recorded_as(const char *const *lines, const char *name)
+static struct machine_list find_recorded(const char *const *lines, const char *name,
+                                         const struct cluster_status **status)
 {
 	json_t *servers = json_array();
 	struct certs_reply certs = {0};
-	struct machine_list all, found;
-	const char *text = "";
+	struct machine_list all;
 
 	for (; *lines; lines++) {
 		char kind[16], addr[32], machine[16], host[16], cert[16], state[16];
@@ -134,8 +134,29 @@ static const char *recorded_as(const char *const *lines, const char *name)
 		LIST_NEW(ctl_arena(), &certs.certs, .id = (server_id_t)id, .project = cert[0] == '+',
 		         .machine = arena_text(ctl_arena(), cert + (cert[0] == '+')));
 	}
-	all = machines_of(status_from_json(ctl_arena(), json_pack("{s:o}", "servers", servers)), &certs);
-	found = machines_called(&all, name);
+	*status = status_from_json(ctl_arena(), json_pack("{s:o}", "servers", servers));
+	all = machines_of(*status, &certs);
+	return machines_called(&all, name);
+}
+
+static const char *to_fence(const char *const *lines, const char *name)
+{
+	const struct cluster_status *status;
+	const struct machine_list found = find_recorded(lines, name, &status);
+	const struct server_list servers = machines_to_fence(status, &found);
+	const char *text = "";
+
+	FOR_EACH_IN(server, &servers)
+		text = arena_printf(ctl_arena(), "%s%s%" PRIu32, text, *text ? " " : "", server->id);
+	return text;
+}
+
+static const char *recorded_as(const char *const *lines, const char *name)
+{
+	const struct cluster_status *status;
+	const struct machine_list found = find_recorded(lines, name, &status);
+	const char *text = "";
+
 	FOR_EACH_IN(machine, &found)
 		for (size_t k = 0; k < machine->servers.n; k++)
 			text = arena_printf(ctl_arena(), "%s%s%" PRIu32, text, k ? " " : *text ? "|" : "",
@@ -182,6 +203,34 @@ Test(machines, no_name_of_a_machine_leaves_out_an_access_server_that_runs_there)
 	cr_assert_str_eq(recorded_as(half_renamed, "new"), "5 21 29");
 	cr_assert_str_eq(recorded_as(half_renamed, "old"), "5 21 29");
 	cr_assert_str_eq(recorded_as(named_disk, "shelf"), "21 29");
+}
+
+Test(machines, an_access_server_that_may_run_on_a_machine_under_another_name_has_to_be_fenced_too)
+{
+	static const char *const partitioned[] = {"21 core 10.0.0.2:7100 new new old silent",
+	                                          "29 access 10.0.0.2:7300 old new old silent", NULL};
+	static const char *const behind_nat[] = {"21 core 192.0.2.1:7100 new new old up",
+	                                         "29 access 10.0.0.2:7300 old new old up", NULL};
+	static const char *const reinstalled[] = {"39 access 10.0.0.3:7300 m3 m3 m3 lapsed",
+	                                          "49 access 10.0.0.3:7300 m3-4 m3 m3 up", NULL};
+
+	cr_assert_str_eq(to_fence(partitioned, "new"), "29");
+	cr_assert_str_eq(to_fence(behind_nat, "new"), "29");
+	cr_assert_str_eq(to_fence(reinstalled, "m3"), "39 49");
+}
+
+Test(machines, no_other_machine_keeps_a_dead_one_from_being_fenced)
+{
+	static const char *const one_image[] = {"31 core 10.0.0.4:7100 m-4 m m silent",
+	                                        "39 access 10.0.0.3:7300 m m m up",
+	                                        "49 access 10.0.0.4:7300 m-4 m m silent", NULL};
+	static const char *const same_address[] = {"1 core 10.0.0.3:7100 m4 m4 m3 up",
+	                                           "3 access 10.0.0.3:7300 m3 m3 m3 lapsed",
+	                                           "4 access 10.0.0.3:7300 m4 m4 m4 up", NULL};
+
+	cr_assert_str_eq(to_fence(one_image, "m"), "39");
+	cr_assert_str_eq(to_fence(one_image, "m-4"), "49");
+	cr_assert_str_eq(to_fence(same_address, "m3"), "3");
 }
 
 Test(machines, a_member_is_not_found_by_the_address_or_certificate_of_another_machine)
