@@ -32,6 +32,8 @@ static void lack_part(struct text_list *lacks, const struct guest_part *part)
 	if (part->kind == GUEST_PART_DISK && part->is_on_datastore)
 		lack(lacks, "the disk %s, whose directory needs a backup of its own, of another instant",
 		     source);
+	else if (part->may_be_here)
+		lack(lacks, "the disk %s, unless that pool is its directory: name it by its path", source);
 	else if (part->kind == GUEST_PART_DISK)
 		lack(lacks, "the disk %s, which is outside the datastore", source);
 	else if (!*source)

@@ -33,6 +33,7 @@ struct guest_part {
 	enum guest_part_kind kind;
 	const char *source; /* a path, or what else the definition calls it; "": the host chooses the place */
 	bool is_on_datastore;
+	bool may_be_here; /* a volume with the name of a file in the directory, but in a pool of another name */
 };
 DEFINE_LIST(guest_part_list, struct guest_part);
 

@@ -94,6 +94,7 @@ struct named_part {
 	struct guest_part part;
 	const char *file; /* the path of its file; for a volume, as if its pool were the guest's directory */
 	bool has_path; /* on its host, rather than on a server or in a pool */
+	bool in_other_pool; /* than one with the directory's name; only libvirt knows where that is */
 };
 DEFINE_LIST(named_part_list, struct named_part);
 
@@ -111,6 +112,7 @@ static struct named_part at_source(const struct guest_directory *dir, const char
 {
 	static const char *const paths[] = {"file=", "dev=", "dir=", "path="};
 	const char *name = attribute(source, "name="), *volume = attribute(source, "volume=");
+	const char *pool = attribute(source, "pool=");
 	struct arena *a = ctl_arena();
 
 	if (strncmp(name, "raw:/", 5) == 0 || strncmp(name, "qcow2:/", 7) == 0)
@@ -119,8 +121,8 @@ static struct named_part at_source(const struct guest_directory *dir, const char
 		if (*attribute(source, paths[i]))
 			return at_path(attribute(source, paths[i]));
 	if (*volume)
-		return (struct named_part){.part.source =
-		                                   arena_printf(a, "%s/%s", attribute(source, "pool="), volume),
+		return (struct named_part){.part.source = arena_printf(a, "%s/%s", pool, volume),
+		                           .in_other_pool = strcmp(pool, dir->name) != 0,
 		                           .file = arena_printf(a, "/%s/%s", dir->name, volume)};
 	if (*name)
 		return (struct named_part){
@@ -148,22 +150,26 @@ static void add_disks(const struct guest_directory *dir, const char *at, struct 
 		if (!source || find_tag(disk, "readonly") || has_value(disk, "device=", "cdrom"))
 			continue;
 		one = at_source(dir, source);
-		if (has_value(disk, "type=", "nvme") && target) /* it has only an address */
+		if (!*one.part.source && target && /* it has only an address */
+		    (has_value(disk, "type=", "nvme") || has_value(disk, "type=", "network")))
 			one.part.source = attribute(target, "dev=");
 		if (*one.part.source)
 			add_part(parts, GUEST_PART_DISK, one);
 	}
 }
 
-/* Firmware in flash has variables even without <nvram>, whose file libvirt then makes at the first start. */
+/* Firmware in flash has variables even without <nvram>, whose file libvirt then makes at the first start. Since
+ * libvirt 12.1, firmware in ROM can keep them in a <varstore>. */
 static void add_uefi_variables(const struct guest_directory *dir, const char *os, struct named_part_list *parts)
 {
 	const char *nvram = element(os, "nvram"), *source = find_tag(nvram, "source");
-	const char *loader = find_tag(os, "loader");
+	const char *loader = find_tag(os, "loader"), *varstore = find_tag(os, "varstore");
 	const bool is_flash = has_value(loader, "type=", "pflash") ||
 	                      (has_value(os, "firmware=", "efi") && !has_value(loader, "type=", "rom"));
 
-	if (nvram || (is_flash && !has_value(loader, "stateless=", "yes")))
+	if (varstore)
+		add_part(parts, GUEST_PART_UEFI_VARIABLES, at_source(dir, varstore));
+	else if (nvram || (is_flash && !has_value(loader, "stateless=", "yes")))
 		add_part(parts, GUEST_PART_UEFI_VARIABLES,
 		         source ? at_source(dir, source) : at_path(element_text(nvram)));
 }
@@ -218,12 +224,16 @@ static struct guest_part_list named_elsewhere(const struct guest_directory *dir,
 	FOR_EACH_IN(one, &parts)
 		uses_mount |= one->part.is_on_datastore;
 	is_own = !uses_mount && strcmp(element_text(element(xml, "name")), dir->name) == 0;
-	FOR_EACH_IN(one, &parts)
-		if (one->part.is_on_datastore ? is_in(dir->path, one->file)
-		                              : !(uses_mount && one->has_path) && seems_in(dir, one->file))
-			is_own = true;
-		else
+	FOR_EACH_IN(one, &parts) {
+		const bool is_here = one->part.is_on_datastore
+		                             ? is_in(dir->path, one->file)
+		                             : !(uses_mount && one->has_path) && seems_in(dir, one->file);
+
+		is_own |= is_here;
+		one->part.may_be_here = is_here;
+		if (!is_here || one->in_other_pool)
 			LIST_APPEND(ctl_arena(), &elsewhere, &one->part);
+	}
 	return is_own ? elsewhere : (struct guest_part_list){0};
 }
 

@@ -15,6 +15,7 @@ from cluster import Cluster, main_guard, wait_for
 from drill.guard import expect
 
 FLASH = "<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader>"
+ROM = "<loader type='rom' format='raw'>/usr/share/OVMF/OVMF.qemuvars.fd</loader>"
 ON_HOST = "which its host keeps outside the datastore"
 OUTSIDE = "which is outside the datastore"
 
@@ -41,12 +42,17 @@ GUESTS = {      # name: (<os>, devices, what it lacks)
     "other-mount": (f"<os>{FLASH}<nvram>/mnt/vm/other-mount/VARS.fd</nvram></os>", disk("file='/mnt/vm/other-mount/disk.raw'"), []),
     "windows": (f"<os>{FLASH}<nvram>/var/lib/libvirt/qemu/nvram/a&amp;b_VARS.fd</nvram></os>", OWN + tpm("<backend type='emulator' version='2.0'/>"),
                 [f"its UEFI variables in /var/lib/libvirt/qemu/nvram/a&b_VARS.fd, {OUTSIDE}", f"its TPM state, {ON_HOST}"]),
+    "varstore": (f"<os firmware='efi'>{ROM}<varstore template='/usr/share/vars.json' path='/var/lib/libvirt/qemu/varstore/a.json'/></os>", OWN,
+                 [f"its UEFI variables in /var/lib/libvirt/qemu/varstore/a.json, {OUTSIDE}"]),
+    "own-varstore": ("<os firmware='efi'><varstore path='DIR/VARS.fd'/></os>", OWN, []),
     "never-started": ("<os firmware='efi'><type>hvm</type></os>", OWN, [f"its UEFI variables, {ON_HOST}"]),
     "beside": (f"<os>{FLASH}<nvram type='file'>\n<source file='TOP/nvram/VARS.fd'/>\n</nvram></os>", OWN + emulator("type='dir' path='/srv/tpm'"),
                ["its UEFI variables in TOP/nvram/VARS.fd, which is outside its directory", f"its TPM state in /srv/tpm, {OUTSIDE}"]),
     "disks": ("", OWN + disk("file='/srv/disks/disk.raw'") + disk("dev='/dev/vg/data'", "block", "lun") + disk("pool='default' volume='b.qcow2'", "volume") +
               disk("protocol='rbd' name='pool/image'", "network") + disk("type='pci' namespace='1'", "nvme"),
               [f"the disk {name}, {OUTSIDE}" for name in ("/srv/disks/disk.raw", "/dev/vg/data", "default/b.qcow2", "rbd:pool/image", "vdb")]),
+    "namesake": ("", OWN + disk("pool='default' volume='disk.raw'", "volume") + disk("protocol='nbd'", "network"),
+                 ["the disk default/disk.raw, unless that pool is its directory: name it by its path", f"the disk vdb, {OUTSIDE}"]),
     "left-behind": ("", disk("file='/var/lib/libvirt/images/disk.raw'"), [f"the disk /var/lib/libvirt/images/disk.raw, {OUTSIDE}"]),
     "copy": ("<os firmware='efi'></os>", disk("file='TOP/original/copy/disk.raw'") + disk("dev='/dev/vg/data'", "block"), []),
     "many": ("", OWN + "".join(disk(f"file='/{'x' * 200}/{n}'") for n in range(20)), [f"the disk /{'x' * 200}/{n}, {OUTSIDE}" for n in range(20)]),
