@@ -9,7 +9,6 @@ import json
 import os
 import shutil
 import sys
-import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.released import upgrading
@@ -130,7 +129,7 @@ def same_host_name(first, second):
     shutil.rmtree(os.path.dirname(twin.at()))
 
     flip(export := f"{shared.target}/web/{last}/disk.qcow2")
-    time.sleep(2)   # until the next verification is due
+    os.unlink(f"{shared.target}/distcloud-backups.verified.2")      # so the next verification is due
     test.night(says="scratch: reading")
     expect("a job does not verify the other cluster's runs", not os.path.exists(f"{shared.target}/web/{last}.damaged"))
     live.night("--verify-every", "weekly", well=1, says="has changed")
