@@ -64,6 +64,19 @@ static bool has_namesake(const struct cluster_status *status, struct place at, c
 	return false;
 }
 
+/* True if it has a vote, and no other hint server could take that. Its removal would then cost two votes. */
+static bool needs_successor(const struct cluster_status *status, struct place at)
+{
+	bool votes = false;
+
+	FOR_EACH_IN(v, &status->votes) {
+		if (v->heard && !v->vote)
+			return false;
+		votes |= v->vote && is_in(status_lookup(status, v->id), at);
+	}
+	return votes;
+}
+
 /* A site is described by its machines, if they are known, and a machine by its servers. */
 static struct status_problem *check_of(struct cluster_status *status, struct place at)
 {
@@ -82,6 +95,7 @@ static struct status_problem *check_of(struct cluster_status *status, struct pla
 		first = first ? first : s->id;
 	}
 	p.member = has_namesake(status, at, p.host) ? first : 0;
+	p.option = needs_successor(status, at) ? ", first join a successor for its vote, and then run" : NULL;
 	const bool by_ids = at.host || texts_have(&hosts, "");
 	const struct text_list *names = by_ids ? &ids : &hosts;
 

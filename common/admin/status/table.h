@@ -9,13 +9,14 @@
 	/* --- machines and sites --- */ \
 	X(SITE_DOWN, "site-down", ERROR, NOTHING, \
 	  "site {site} is down ({detail})", \
-	  "check its power and its network; if a machine is gone for good: distcloud machine remove " \
-	  "{host}", \
+	  "check its power and its network; if a machine is gone for good{option}: distcloud machine " \
+	  "remove {host}", \
 	  .subject = SUBJECT_SITE, .down = true, .causes = EFFECTS_OF_MACHINE, .follows = EFFECT_SILENCE, \
 	  .rank = -21) \
 	X(MACHINE_DOWN, "machine-down", ERROR, NOTHING, \
 	  "machine {host} in {site} is down ({detail})", \
-	  "check its power and its network; if it is gone for good: distcloud machine remove {host}", \
+	  "check its power and its network; if it is gone for good{option}: distcloud machine remove " \
+	  "{host}", \
 	  .subject = SUBJECT_MACHINE, .down = true, .causes = EFFECTS_OF_MACHINE, .rank = -20) \
 	X(SITES_DOWN, "sites-down", CRITICAL, DATA, \
 	  "files with two replicas in {detail} wait", \

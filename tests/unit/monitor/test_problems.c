@@ -83,6 +83,26 @@ Test(problems, a_remedy_does_not_name_a_machine_that_runs)
 	cr_assert(strstr(first_remedy(), "distcloud machine remove 11"), "%s", first_remedy());
 }
 
+static const char *remedy_for_voter(bool has_spare)
+{
+	LIST_NEW(&arena, &status->votes, .id = 28, .vote = true);
+	LIST_NEW(&arena, &status->votes, .id = 38, .vote = !has_spare, .heard = true);
+	PROBLEM_ADD(status, CORE_DOWN, .server = 21);
+	PROBLEM_ADD(status, HINT_DOWN, .server = 28);
+	problems_merge(status);
+	return first_remedy();
+}
+
+Test(problems, a_dead_voter_needs_a_successor_before_its_machine_is_removed)
+{
+	cr_assert(strstr(remedy_for_voter(false), "first join a successor"), "%s", first_remedy());
+}
+
+Test(problems, a_spare_hint_server_is_such_a_successor)
+{
+	cr_assert(strstr(remedy_for_voter(true), "for good: distcloud machine remove"), "%s", first_remedy());
+}
+
 Test(problems, a_coming_rebuild_is_sent_only_at_its_level)
 {
 	PROBLEM_ADD(status, REBUILD_WAITS, .server = 11, .detail = "55 min");
