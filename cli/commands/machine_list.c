@@ -139,7 +139,8 @@ static const char *keep_path(const struct ctl *c, const char *path)
 	return arena_text(ctl_arena(), c->json ? path : ctl_shown(path));
 }
 
-/* A dead server cannot say where it was, but its machine's configuration does. */
+/* A dead server cannot say where it was, but its machine's configuration does. One that runs is asked all the
+ * same, since another machine may have adopted its disk. */
 static void add_configured(const struct ctl *c, struct disk_row *row)
 {
 	struct config *server = mem_new(sizeof(*server));
@@ -188,7 +189,7 @@ static void add_disks(struct ctl *c, struct disk_row_list *rows, const struct ma
 			row->total_text = space_text(s->total, s->total);
 			row->free_text = space_text(s->free, s->total);
 			add_configured(c, row);
-			if (server_runs(s) && !*row->directory)
+			if (server_runs(s))
 				LIST_APPEND(ctl_arena(), &running, s);
 		}
 	CALL_ALL(c, &running, SERVER_CORE, place, NULL, take_place, rows);
