@@ -114,14 +114,31 @@ static bool read_counters(const struct disk *d, struct disk_check_request *out)
 	return true;
 }
 
-static const char *explain(enum disk_verdict verdict)
+/* The restored catalog cannot judge such a disk. Only catalog rejoin lets it in, and that needs its line. */
+static const char *explain_rejoin(const struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	const char *data = d->server.data_directory, *slow = "", *lines = "";
+	struct arena *a = ctl_arena();
+
+	if (data[0])
+		slow = arena_printf(a, " and \"data_directory = %s\" to [server %s]", data, d->name);
+	if (d->is_new)
+		lines = arena_printf(a, "add \"%s = %" PRIu32 " %s\" to [machine]%s in %s, and ", d->name,
+		                     d->server.id, d->server.directory, slow, w->s->path);
+	return arena_printf(a,
+	                    "took no part in the restore of the catalog. To let it in with its data, %s"
+	                    "run distcloud catalog rejoin here",
+	                    lines);
+}
+
+static const char *explain(const struct disk_work *w, enum disk_verdict verdict)
 {
 	switch (verdict) {
 	case DISK_IS_REMOVED:
 		return "was removed from the cluster, or never served in it. " USE_AS_NEW;
 	case DISK_IS_UNRESTORED:
-		return "took no part in the restore of the catalog: see distcloud status, and "
-		       "how-to/restore.md";
+		return explain_rejoin(w);
 	case DISK_IS_REPLACED:
 		return "has another disk now, which has replaced this one. " USE_AS_NEW;
 	case DISK_IS_IN_USE:
@@ -155,7 +172,7 @@ static bool is_current(struct disk_work *w, const struct disk_check_request *cou
 	}
 	return reply.verdict == DISK_IS_CURRENT ||
 	       fail("%s is not adopted, since core server %" PRIu32 " %s", disk_places(&w->disk),
-	            counters->server, explain(reply.verdict));
+	            counters->server, explain(w, reply.verdict));
 }
 
 /* The cluster would go on counting its replicas for the former site. */
@@ -235,8 +252,10 @@ static enum ctl_exit adopt(struct disk_work *w)
 	say_plan(w);
 	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
-	/* The answer may have taken long, and a new certificate would shut out a server that has returned. */
-	if ((!started && !is_current(w, &counters)) || (d->is_new && !disk_configure(w)))
+	/* The wait and the answer may have taken long. A new certificate would shut out a server that has
+	 * returned, and the check of the network must know that the former machine's other servers are down. */
+	if ((!started && !is_current(w, &counters)) || !(w->status = ctl_get_status(&s->ctl)) ||
+	    (d->is_new && !disk_configure(w)))
 		return CTL_FAILED;
 	if ((!started && !disk_take_over(w)) || !disk_start(w))
 		return fail_with(CTL_FAILED, "disk adopt has not finished: repeat it, and it goes on");

@@ -372,6 +372,8 @@ TESTS = [
     *script("install/slips.py", quick("slips", 10, "disks"), needs="loop"),
     *script("install/moved_machines.py",
             full("adopt_disks", 50, words="adopt", megabytes=3000),
+            full("adopt_pair", 40, words="pair", megabytes=2000),
+            full("adopt_restored", 50, words="restore", megabytes=3000),
             full("machine_names", 30, words="names"),
             needs="loop"),
     *script("install/clone.py", full("clone", 30), needs="loop"),

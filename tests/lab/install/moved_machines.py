@@ -4,10 +4,13 @@
 usage: moved_machines.py BINDIR DIRECTORY PART
 
 PART: adopt   `disk adopt` refuses all but the current disks, and takes those into a successor with the dead machine's address
+      pair    both disks of a machine move as soon as their servers are killed, and that machine runs on without them
+      restore a disk of another cluster is refused, and one that has missed a restore is let in as its refusal says
       names   a renamed hypervisor is fenced and removed after a power cut; a project's member cannot take its name
 """
 
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
@@ -44,8 +47,9 @@ def copy_disks(owner, spare, name):
 
 def refuses(host, arguments, *words):
     before = host.run(f"cat {CONFIG}")
-    host.says(f"distcloud disk adopt --yes {arguments}", *words, well=FAILED)
+    said = host.says(f"distcloud disk adopt --yes {arguments}", *words, well=FAILED)
     expect(host.run(f"cat {CONFIG}") == before, f"the refused {arguments} has changed the configuration")
+    return said
 
 
 def adopt(cities):
@@ -112,6 +116,58 @@ def adopt(cities):
     refuses(heir, "/srv/nvme/core", "was removed from the cluster")
 
 
+def pair(cities):
+    reader = Reader(cities, "move-disks")
+    first, old, heir = (reader.install(f"st{n}", f"192.0.2.{n}0") for n in (1, 2, 3))
+    for number in (1, 2):
+        mount_disk(old, f"/srv/old{number}", "1G")
+        share_disk(old, f"/srv/old{number}", heir, f"/srv/new{number}")
+    first.run("distcloud bootstrap --site nara")
+    old.run(f"distcloud join {first.invite()} --data /srv/old1 --data /srv/old2")
+    heir.run(f"distcloud join {first.invite()} --no-data")
+    reader.store(first, "web")
+    old.run(HOLD_LOCK.format("/datastore/locked"))
+    stop(old, "core"), stop(old, "core2")
+    for number in (1, 2):       # the first begins while the status has both servers as running
+        heir.says(f"distcloud disk adopt --yes /srv/new{number}", f"serves on this machine as core server 2{number}")
+    first.healthy(9)
+    lists(first, ("st2", [28, 29]), ("st3", [21, 22, 38, 39]))
+    places = {disk["id"]: disk["directory"] for disk in old.json("disk list")}
+    expect((places[21], places[22]) == ("/srv/new1", "/srv/new2"), f"the old machine lists {places}")
+    first.says("distcloud machine fenced st3", "yes: access server 39 holds no lock")
+    old.says("distcloud disk remove --yes core", "runs on another machine", "remove its line", well=FAILED)
+    reader.compare(old)
+
+
+def restore(cities):
+    reader = Reader(cities, "move-disks")
+    first, second, old = reader.cluster("1G")
+    heir, stranger = reader.install("st4", "203.0.113.20"), reader.install("stranger", "198.18.0.10")
+    mount_disk(stranger, "/srv/distcloud", "1G")
+    stranger.run("distcloud bootstrap")
+    share_disk(stranger, "/srv/distcloud", heir, "/srv/foreign")
+    share_disk(old, "/srv/distcloud", heir, "/srv/moved")
+    identity = heir.run("cat /srv/moved/identity")
+    cities.destroy(stranger), cities.destroy(old)
+    first.stop("hint", "KILL"), second.stop("hint", "KILL")
+    wait_for("the restore", lambda: "Next:" in first.run("distcloud catalog restore --confirm /var/lib/distcloud/hint", range(3)), 90, 1)
+    first.run("distcloud catalog rejoin")
+    second.run(f"distcloud catalog rejoin {first.invite()}")
+    heir.run(f"distcloud join {first.invite()} --site nara --no-data")
+    reader.store(first, "meanwhile")
+
+    refuses(heir, "/srv/foreign", "core server 11 of cluster", "adopt it on a machine of its own cluster")
+    said = " ".join(refuses(heir, "/srv/moved", "took no part in the restore").split())
+    line, command = re.search(r'add "(.*?)" to \[machine\] .* run (distcloud .*) here', said).groups()
+    heir.run(f"sed -i '/^access = /a {line}' {CONFIG}")
+    heir.says(command, "core server 31 took no part in the restore, and is let in now")
+    wait_for("the disk on st4", lambda: 31 in dict(machines(first))["st4"], 30, 1)
+    first.run("distcloud machine remove --yes st3; distcloud catalog finish")
+    first.healthy(9)
+    expect(heir.run("cat /srv/moved/identity") == identity, "the disk was formatted")
+    reader.compare_disk(heir, "core", "/srv/moved")
+
+
 def names(cities):
     reader = Reader(cities, "rename-a-machine")
     first = reader.install("st1", "192.0.2.10")
@@ -150,4 +206,4 @@ def names(cities):
 
 
 if __name__ == "__main__":
-    sys.exit(world.main({"adopt": adopt, "names": names}[sys.argv[3]]))
+    sys.exit(world.main({part.__name__: part for part in (adopt, pair, restore, names)}[sys.argv[3]]))
