@@ -93,7 +93,7 @@ def drain_waits_for_a_replica(cluster, shell, leaving):
     wait_for("commits that it misses", lambda: len(writer.commits()) > before + 3, 60)
     shell.run(f"distcloud server drain {leaving.id}")
     told(shell, "stall-behind", "fix the other problems", "distcloud why PATH names the replica")
-    expect(re.search(rf"(?s)core server {dead.id} on \S+ is down.*the replica in {dead.site} lags",
+    expect(re.search(rf"(?s)core server {dead.id} on \S+ is down.*cannot be reached in {dead.site}",
                      shell.run("distcloud why /disk", (0, 1))),
            "why does not name the replica")
     told(shell, "core-down", "start it")
