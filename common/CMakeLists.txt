@@ -8,7 +8,8 @@ dc_library(dc_ledger ledger/entry_row.c ledger/ledger.c ledger/write_sum.c LIBS 
 dc_library(dc_schedule schedule/fair.c schedule/window.c schedule/backlog.c schedule/pace.c LIBS dc_base)
 dc_library(dc_stats stats/coder.c stats/histogram.c stats/report.c stats/reporter.c stats/saturation.c LIBS dc_wire dc_base)
 dc_library(dc_topology topology/hint_list.c topology/map.c topology/map_wire.c topology/placement.c topology/prefix.c
-	topology/classes.c topology/inference.c topology/quorums.c topology/shape.c topology/usable.c
+	topology/classes.c topology/inference.c topology/quorums.c topology/shape.c topology/shares.c
+	topology/usable.c
 	LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_fetch.c kv/kv_mem.c kv/kv_ranges.c kv/kv_sums.c
 	kv/kv_sums_fetch.c kv/kv_sums_read.c kv/kv_sums_stored.c kv/kv_sums_write.c LIBS dc_base)

@@ -7,6 +7,7 @@
  * full (access-server/volume/rpc/credits.c). */
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
+#include "common/topology/shares.h"
 #include "common/topology/usable.h"
 #include "hint-server/admin/private.h"
 
@@ -78,10 +79,30 @@ uint64_t fit_all_data(struct hint *h)
 	return all;
 }
 
-/* Within a site blocks are placed by weight, wherever the free space is. */
+/* How much of the leaving data its site can take until this server is at its limit. `now` and `then` are its
+ * shares of the site's data before and after the drain.
+ *
+ * Placement ignores where the free space is. But a server also sheds blocks to a disk that was added since its
+ * files were placed. And where a site has several replicas of a block, it may get none of those that leave. */
+static double site_takes(const struct estimate *e, const struct map_server *s, const struct sess *core,
+                         struct server_share now, struct server_share then)
+{
+	const struct site_sum *sum = &e->of[s->site];
+	const double takes = (double)capacity_for_moves(core->stats.total, core->stats.free);
+	const double by_weight = takes * (double)sum->weight / (double)s->weight;
+
+	if (then.least <= 0 || (then.samples > 0 && then.samples == now.samples))
+		return (double)UNLIMITED;
+	const double once_spread = ((double)data_of(e, core) + takes) / then.least - (double)sum->stays;
+
+	return then.samples > 0 || catalog_has_old_maps(e->h->catalog) ? MAX(once_spread, 0.0) : by_weight;
+}
+
 static void count_space(struct estimate *e)
 {
 	const struct map *map = catalog_map(e->h->catalog);
+	struct map *then = map_without(map, e->server, e->server ? 0 : e->site);
+	struct server_share *before = map_shares(map, NULL), *after = map_shares(then, NULL);
 
 	for (unsigned i = 0; i < map->servers; i++) {
 		const struct map_server *s = &map->server[i];
@@ -93,20 +114,22 @@ static void count_space(struct estimate *e)
 		const struct map_server *s = &map->server[i];
 		const struct sess *core = space_heard(e->h, s->id);
 		struct site_sum *sum = &e->of[s->site];
-		uint64_t takes;
 		double together;
 
 		e->incomplete |= !core;
 		if (!core || ordered(e, s->id, s->site))
 			continue;
-		takes = capacity_for_moves(core->stats.total, core->stats.free);
-		together = (double)takes * (double)sum->weight / (double)s->weight;
+		together = site_takes(e, s, core, before[i],
+		                      after[map_find_server(then, s->id) - then->server]);
 		if (together >= (double)sum->takes)
 			continue;
 		sum->takes = (uint64_t)together;
 		sum->first = s->id;
-		sum->first_takes = takes;
+		sum->first_takes = capacity_for_moves(core->stats.total, core->stats.free);
 	}
+	mem_free(before);
+	mem_free(after);
+	map_free(then);
 }
 
 double fit_scaled(uint64_t bytes, const char **unit)

@@ -51,6 +51,11 @@ static void judge_by_class(struct hint *h, struct problem *p, struct arena *a)
 	p->name = arena_printf(a, "%s in %s", class_text(&core->class), hint_site_name(h, core->site));
 }
 
+static bool is_low(const struct sess *core)
+{
+	return core && core->stats.total && core->stats.free < MAX(core->stats.total / LOW_PART, FULL_BYTES);
+}
+
 /* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
  * three disks has all data, so until then only a larger disk helps. */
 static void judge_space(struct hint *h, struct cluster_status *status)
@@ -63,7 +68,7 @@ static void judge_space(struct hint *h, struct cluster_status *status)
 		const struct sess *sess = sessions_of_server(h, s.id);
 		const uint64_t total = sess ? sess->stats.total : 0, left = sess ? sess->stats.free : 0;
 
-		if (s.kind != SERVER_CORE || total == 0 || left >= MAX(total / LOW_PART, FULL_BYTES))
+		if (s.kind != SERVER_CORE || !is_low(sess))
 			continue;
 		/* To delete files would help neither. One that is starved is named for that. */
 		if (sess->stats.starved || hint_server_state(h, &s) == SERVER_DRAINED)
@@ -92,6 +97,26 @@ static void judge_indexes(struct hint *h, struct cluster_status *status)
 		    !sess->stats.starved && hint_server_state(h, &s) != SERVER_DRAINED)
 			PROBLEM_ADD(status, INDEX_SPACE_LOW, .server = s.id);
 	}
+}
+
+/* Writes go on without a disk that is away, also beyond what it can take. */
+static void judge_absent_space(struct hint *h, struct cluster_status *status)
+{
+	const struct map *map = catalog_map(h->catalog);
+	uint64_t *left = hint_knows_sessions(h) ? space_left_on_return(h) : NULL;
+	struct catalog_server s;
+
+	for (unsigned i = 0; left && i < map->servers; i++) {
+		if (!catalog_server(h->catalog, map->server[i].id, &s) || left[i] >= s.total / LOW_PART ||
+		    is_low(sessions_of_server(h, s.id)))
+			continue;
+		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left[i] / s.total,
+		                    .other = ", counting what it has to catch up on", .detail = "add"};
+
+		judge_by_class(h, &p, status->arena);
+		problem_add(status, &p);
+	}
+	mem_free(left);
 }
 
 static bool site_serves(struct hint *h, uint16_t site)
@@ -210,6 +235,7 @@ void health_judge_data(struct hint *h, struct cluster_status *status, unsigned f
 	judge_repairs(h, status);
 	judge_space(h, status);
 	judge_indexes(h, status);
+	judge_absent_space(h, status);
 	judge_sites(h, status);
 	judge_files(status, sites_with_cores(catalog_map(h->catalog)) >= SITES_WANTED);
 	judge_uncompared(h, status, files_max);

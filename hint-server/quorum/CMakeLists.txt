@@ -14,6 +14,7 @@ dc_library(dc_quorum ${administration}
 	requests/alone.c requests/applied.c requests/changes.c requests/heartbeats.c requests/hooks.c
 	requests/lease_read.c requests/queries.c requests/register.c requests/requests.c requests/snapshots.c
 	requests/last_known.c requests/schedules.c requests/time_slice.c
+	sessions/absent_space.c
 	sessions/clock_skew.c sessions/data_space.c sessions/disk_positions.c sessions/duplicate_ids.c
 	sessions/evidence.c sessions/machines.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c
 	LIBS dc_raft dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON

@@ -38,7 +38,6 @@ struct rebuild_plan {
 
 /* It is heard, and its disk answers. Only while hint_knows_sessions(). */
 bool disk_works(const struct hint *h, server_id_t core);
-uint64_t disk_used(const struct sess *core); /* bytes of replicas that it has at most */
 uint64_t rebuild_after_ms(const struct hint *h); /* 0: never */
 /* True if no time counts for that server of the map: it may only be slower to start than the others. */
 bool rebuild_time_stands(const struct hint *h, const struct map_server *core);

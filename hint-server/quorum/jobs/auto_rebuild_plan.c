@@ -2,7 +2,9 @@
  * confirm, or to weigh, is an obstacle. */
 #include "hint-server/quorum/jobs/auto_rebuild.h"
 
+#include "common/base/mem.h"
 #include "common/topology/capacity.h"
+#include "common/topology/shares.h"
 #include "hint-server/catalog/classes.h"
 #include "hint-server/quorum/jobs/drill_state.h"
 #include "hint-server/quorum/jobs/server_state.h"
@@ -18,13 +20,6 @@ bool disk_works(const struct hint *h, server_id_t core)
 
 	return s && s->heard_at && hint_now(h) - s->heard_at < HEARD_WITHIN &&
 	       s->stats.disk_ms * NSEC_MSEC < DISK_HANGS_AFTER;
-}
-
-uint64_t disk_used(const struct sess *core)
-{
-	const uint64_t total = core->stats.total, rest = total - MIN(core->stats.free, total);
-
-	return rest - MIN(rest, capacity_reserve(total));
 }
 
 uint64_t rebuild_after_ms(const struct hint *h)
@@ -242,12 +237,34 @@ static double share_of(const struct hint *h, const struct rebuild_plan *p, const
 	return MAX(s->weight / among.weight, 1.0 / among.disks);
 }
 
+/* Files do not spread to a new disk while one of their site is dead, but the rebuild spreads them too. So a
+ * disk that lacks the space for its share of the dead one's data also sheds blocks. True if it keeps its
+ * reserve once the site's `bytes` lie as the map `then` has them. */
+static bool fits_once_spread(struct hint *h, const struct map *then, const struct disk_class *class,
+                             const struct sess *core, double bytes)
+{
+	const uint64_t total = core->stats.total, empty = total - capacity_reserve(total);
+	const uint64_t spare = total / 100 * REBUILD_SPARE_PERCENT;
+	const uint64_t holds = MIN(empty - spare, capacity_for_moves(total, empty));
+	struct server_share *shares;
+	bool fits;
+
+	if (!catalog_has_old_maps(h->catalog))
+		return false;
+	shares = map_shares(then, class);
+	fits = bytes * shares[map_find_server(then, core->server) - then->server].most <= (double)holds;
+	mem_free(shares);
+	return fits;
+}
+
 /* A dead disk has had what it last reported. Its blocks may have grown since, as those of the others have. */
-static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p, const struct disk_class *class)
+static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p, const struct map *then,
+                                         const struct disk_class *class)
 {
 	const struct map *map = catalog_map(h->catalog);
 	struct load dead = {0}, site = {0}, machine = {0};
 	double moves = still_leaving(h, p->first->site, class);
+	double fullest = 0, all; /* bytes for each unit of weight; bytes of the site */
 
 	FOR_EACH_CORE(map, s)
 	{
@@ -262,7 +279,10 @@ static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p,
 		load_add(goes ? &dead : &site, goes ? last.used : disk_used(heard), s->weight);
 		if (!goes && is_on_machine(p->first, s->id, s->site, s->machine))
 			load_add(&machine, 0, s->weight);
+		if (!goes)
+			fullest = MAX(fullest, (double)disk_used(heard) / s->weight);
 	}
+	all = site.used + moves + MAX(dead.used, fullest * dead.weight); /* a new disk says nothing of growth */
 	moves += MAX(dead.used, site.used * dead.weight / site.weight);
 	FOR_EACH_CORE(map, s)
 	{
@@ -274,7 +294,8 @@ static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p,
 		const uint64_t takes = MIN(heard->stats.free - MIN(heard->stats.free, spare),
 		                           capacity_for_moves(heard->stats.total, heard->stats.free));
 
-		if (moves * share_of(h, p, s, site, machine) > (double)takes) {
+		if (moves * share_of(h, p, s, site, machine) > (double)takes &&
+		    !fits_once_spread(h, then, class, heard, all)) {
 			p->peer = s->id;
 			return OBSTACLE_NO_ROOM;
 		}
@@ -294,7 +315,7 @@ static enum rebuild_obstacle judge_space(struct hint *h, struct rebuild_plan *p,
 		const unsigned left = map_class_servers(then, &class, p->first->site);
 
 		if (left < map_class_servers(map, &class, p->first->site))
-			found = judge_class(h, p, left ? &class : NULL);
+			found = judge_class(h, p, then, left ? &class : NULL);
 	} while (!found && map_class_next(map, &class));
 	return found;
 }

@@ -33,13 +33,13 @@ static struct space_sum sum_up(struct hint *h, const struct map *map, const stru
 }
 
 /* A server that is away, or has not reported to this leader yet, counts with the same share of free space as
- * the others, so that df does not change because of it. */
+ * the others, so that df does not change because of it. It counts with less if it will have to take more. */
 bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs *r)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const struct space_sum own = sum_up(h, map, &rule->class);
 	const struct space_sum sum = own.total || own.awaited ? own : sum_up(h, map, NULL);
-	uint64_t *total, *left;
+	uint64_t *total, *left, *on_return;
 
 	if (!sum.total && sum.awaited) {
 		hint_wake(h, sum.awaited);
@@ -47,6 +47,7 @@ bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs
 	}
 	total = mem_new_array(2 * map->servers + 1, sizeof(*total));
 	left = total + map->servers;
+	on_return = space_left_on_return(h);
 	for (unsigned i = 0; i < map->servers; i++) {
 		const struct sess *sess = sessions_of_server(h, map->server[i].id);
 		struct catalog_server s;
@@ -59,7 +60,10 @@ bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs
 			left[i] = (uint64_t)((unsigned __int128)s.total * MIN(sum.free, sum.total) /
 			                     MAX(sum.total, (uint64_t)1));
 		}
+		if (on_return)
+			left[i] = MIN(left[i], on_return[i]);
 	}
+	mem_free(on_return);
 	r->total = map_usable(map, rule, total);
 	r->free = map_usable(map, rule, left);
 	mem_free(total);
@@ -98,6 +102,18 @@ const struct sess *space_heard(const struct hint *h, server_id_t core)
 	return s && heard(h, s) ? s : NULL;
 }
 
+uint64_t disk_used(const struct sess *core)
+{
+	const uint64_t total = core->stats.total, rest = total - MIN(core->stats.free, total);
+
+	return rest - MIN(rest, capacity_reserve(total));
+}
+
+bool space_stops_moves(const struct sess *core)
+{
+	return core && core->stats.total && capacity_for_moves(core->stats.total, core->stats.free) == 0;
+}
+
 struct full_sites space_full_sites(const struct hint *h, const struct map_rule *rule)
 {
 	const struct map *map = catalog_map(h->catalog);
@@ -112,7 +128,7 @@ struct full_sites space_full_sites(const struct hint *h, const struct map_rule *
 			continue;
 		if (rule && !class_same(&core->class, &rule->class) && !(lacking >> (core->site - 1) & 1))
 			continue;
-		if (heard(h, s) && capacity_for_moves(s->stats.total, s->stats.free) == 0)
+		if (heard(h, s) && space_stops_moves(s))
 			full |= (uint64_t)1 << (core->site - 1);
 		else
 			not_full |= (uint64_t)1 << (core->site - 1);

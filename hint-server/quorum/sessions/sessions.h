@@ -21,6 +21,7 @@ struct sess {
 	uint8_t knows;                  /* the newest level that its server speaks; 0: not heard yet */
 	project_t project;              /* the only one that it sees; 0: all */
 	bool ending;                    /* its end is proposed, so it is not answered any more */
+	bool was_full;                  /* its disk has had no space for moves since all files last lay right */
 	nsec_t since;                   /* since when this leader knows it */
 	nsec_t heard_at;                /* its last heartbeat or its opening; 0: not by this leader */
 	struct unreached unreached;
@@ -179,6 +180,11 @@ void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r);
 /* The session of a core server that runs and has reported its space; else NULL. */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
 bool space_is_full(const struct hint *h, server_id_t core);
+uint64_t disk_used(const struct sess *core); /* bytes of replicas that it has at most */
+/* For each server of the newest map that is not heard, the free bytes that it will have at most once it has
+ * caught up; UINT64_MAX for the others. mem_free() them. NULL: all are heard (absent_space.c). */
+uint64_t *space_left_on_return(struct hint *h);
+bool space_stops_moves(const struct sess *core); /* it has reported too little; `core` may be NULL */
 /* Sites, as bits (id - 1), in which some or all core servers of the map have no space for moves. */
 struct full_sites {
 	uint64_t some, all;

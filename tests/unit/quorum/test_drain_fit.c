@@ -343,3 +343,103 @@ Test(drain_fit, a_file_that_still_has_three_copies_may_not_survive_that)
 	silence(1);
 	EXPECT_ORDER("status", "{}", STATUS_OK, "1 file may not yet survive");
 }
+
+/* --- disks that are added, and disks that are away --- */
+
+/* Core server 2 is not in use while a file is made. */
+static void start_without_third_disk(void)
+{
+	start(three_in_one, alike);
+	cr_assert_eq(drain(2), STATUS_OK, "%s", answer);
+	create_file("file");
+}
+
+static void add_third_disk(void)
+{
+	cr_assert_eq(order("drain", "{\"server\": 102}"), STATUS_OK, "%s", answer);
+}
+
+Test(drain_fit, a_full_disk_that_sheds_blocks_to_a_new_one_does_not_limit_its_site)
+{
+	start_without_third_disk();
+	add_third_disk();
+	holds(0, 950 * GIB);
+	holds(1, 950 * GIB);
+	cr_assert_eq(drain(0), STATUS_NO_SPACE, "%s", answer);
+	holds(0, 900 * GIB);
+	holds(1, 900 * GIB);
+	cr_assert_eq(drain(0), STATUS_OK, "%s", answer);
+}
+
+/* By its weight it would get a tenth of what leaves. But the room's last two disks each need a whole copy. */
+Test(drain_fit, a_small_disk_beside_one_large_one_needs_a_whole_copy)
+{
+	start((const char *const[CORES]){"nara", "nara", "b", "b", "b"},
+	      (const uint64_t[CORES]){1000 * GIB, 1000 * GIB, 1000 * GIB, 1000 * GIB, 100 * GIB});
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	rooms_hold(100 * GIB, 90 * GIB);
+	holds(4, 20 * GIB);
+	cr_assert_eq(drain(2), STATUS_NO_SPACE, "%s", answer);
+	rooms_hold(80 * GIB, 70 * GIB);
+	cr_assert_eq(drain(2), STATUS_OK, "%s", answer);
+}
+
+static void lose_disk_beside(uint64_t each)
+{
+	start_without_third_disk();
+	cr_assert_eq(order("policy-times", "{\"rebuild_after_s\": 4}"), STATUS_OK, "%s", answer);
+	holds(0, each);
+	holds(1, each);
+	rig_run(&g, 3 * NSEC_SEC);
+	silence(0);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "would be left with too little space");
+	add_third_disk();
+	rig_run(&g, 3 * NSEC_SEC);
+}
+
+Test(drain_fit, a_rebuild_that_lacked_space_begins_when_a_disk_is_added)
+{
+	lose_disk_beside(700 * GIB);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "rebuild-running");
+}
+
+Test(drain_fit, a_rebuild_keeps_its_reserve_also_with_a_new_disk)
+{
+	lose_disk_beside(850 * GIB);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "would be left with too little space");
+}
+
+static uint64_t free_gib(void)
+{
+	struct msg m = {.type = MSG_TYPE_q_statfs};
+
+	rig_run(&g, NSEC_SEC);
+	return (rig_call(&g, OPERATOR, &m, NSEC_SEC)->r_statfs.free + GIB / 2) / GIB;
+}
+
+Test(drain_fit, a_room_that_is_away_counts_with_what_it_will_have_to_take)
+{
+	start(rooms_and_d, (const uint64_t[CORES]){1000 * GIB, 1000 * GIB, 200 * GIB, 200 * GIB, 1000 * GIB});
+	cr_assert_eq(order("drain", give_up_d), STATUS_OK, "%s", answer);
+	cr_assert_eq(order("policy-copies", set_four), STATUS_OK);
+	rooms_hold(50 * GIB, 50 * GIB);
+	cr_assert_eq(free_gib(), 146);
+	silence(2);
+	silence(3);
+	cr_assert_eq(free_gib(), 146);
+	cr_assert(order("status", "{}") == STATUS_OK && !strstr(answer, "core-space-low"));
+	holds(0, 190 * GIB);
+	holds(1, 190 * GIB);
+	cr_assert_eq(free_gib(), 6);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "has 2 % of its space left, counting what it has to catch up");
+}
+
+Test(drain_fit, a_disk_that_is_away_fills_like_the_others_of_its_site)
+{
+	start(three_in_one, (const uint64_t[CORES]){100 * GIB, 100 * GIB, 100 * GIB, 9000 * GIB, 9000 * GIB});
+	silence(0);
+	holds(1, 90 * GIB);
+	holds(2, 90 * GIB);
+	cr_assert_eq(free_gib(), 24);
+	EXPECT_ORDER("status", "{}", STATUS_OK, "has 7 % of its space left, counting");
+}
