@@ -710,6 +710,7 @@ void recovery_free(struct recovery *r)
 	timer_stop(r->f->v, &r->patience);
 	timer_stop(r->f->v, &r->deadline);
 	timer_stop(r->f->v, &r->turn);
+	timer_stop(r->f->v, &r->retry);
 	timer_stop(r->f->v, &r->widen);
 	rpc_cancel(r->attr_rpc);
 	rec_log_free(r);

@@ -1,9 +1,13 @@
 /* Recovery, the decision: for each block the highest rank (closed, epoch, n) among the servers that
- * count, and a quorum for it where there is none (trap A1). */
+ * count, and a quorum for it where there is none (trap A1).
+ *
+ * Only a recovered file can move, so a recovery avoids a full server where it can (trap B18). */
 #include "access-server/volume/recovery/recovery_run.h"
 
 #define COPYING_MAX 8
 #define TURN_PAUSE (NSEC_MSEC / 10)
+#define FULL_PAUSE (300 * NSEC_MSEC)
+#define LEFT_OUT_FOR (30 * NSEC_SEC) /* other access servers may have their attempts first */
 
 struct rec_block *block_of(struct recovery *r, uint64_t no)
 {
@@ -146,15 +150,28 @@ static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, takers(rb)));
 }
 
+/* The slots whose servers have refused their last copy for lack of space. */
+static unsigned slots_full(struct recovery *r, const struct rec_block *rb)
+{
+	unsigned full = 0;
+
+	for (unsigned i = 0; i < SLOTS && rb->server[i]; i++)
+		full |= peer_get(r->f->v, rb->server[i])->full_until ? 1u << i : 0;
+	return full;
+}
+
 /* A slot that completes a quorum, or else any of a quorum that is here. */
 static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
-	const unsigned lacking = takers(rb) & ~rb->good;
+	const unsigned full = slots_full(r, rb);
+	unsigned lacking = takers(rb) & ~rb->good;
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
 	if (lacking & rb->unreadable) /* another one may have the last readable page */
 		return (unsigned)__builtin_ctz(lacking & rb->unreadable);
+	if (rec_holds(r->f, rb->good | (lacking & ~full)))
+		lacking &= ~full;
 	for (unsigned to = 0; to < SLOTS; to++)
 		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
 			return to;
@@ -178,6 +195,27 @@ static void on_bad(struct recovery *r, struct rec_block *rb, const struct copy *
 		rec_progress(r);
 }
 
+static void on_retry(struct volume *v UNUSED, struct vol_timer *t)
+{
+	rec_copy_some(container_of(t, struct recovery, retry));
+}
+
+/* A server that lacks more blocks than its CLOSE can name has to get them. If it is full, the next epoch takes
+ * it for absent: this one has decided with it. False: this recovery has ended. */
+static bool on_full(struct recovery *r, const struct rec_block *rb, unsigned slot)
+{
+	struct volume *v = r->f->v;
+
+	if (rb->must >> slot & 1 && rec_can_do_without(r, rec_server(r, rb->server[slot]))) {
+		peer_get(v, rb->server[slot])->left_out_until = v->now + LEFT_OUT_FOR;
+		recovery_fail(r->f);
+		return false;
+	}
+	r->retry.fire = on_retry;
+	timer_set_sooner(v, &r->retry, v->now + FULL_PAUSE);
+	return true;
+}
+
 static void on_copied(struct copy *c, enum copy_result result)
 {
 	struct recovery *r = c->ctx;
@@ -185,6 +223,8 @@ static void on_copied(struct copy *c, enum copy_result result)
 
 	if (result != COPY_DONE)
 		rec_copy_failed(r);
+	if (result == COPY_AGAIN && slots_full(r, rb) >> c->to & 1 && !on_full(r, rb, c->to))
+		return;
 	if (result == COPY_DONE) {
 		copy_note_lost(c);
 		rb->good |= 1u << c->to;
@@ -266,6 +306,8 @@ void rec_copy_some(struct recovery *r)
 {
 	struct rec_block *rb = r->copy_next;
 
+	if (r->retry.slot)
+		return;
 	while (rb && r->copying < COPYING_MAX) {
 		if (copy_missing(r, rb) && !copying(r, rb->no))
 			copy_block(r, rb);
@@ -334,6 +376,9 @@ static void on_turn(struct volume *v UNUSED, struct vol_timer *t)
 
 void rec_decide(struct recovery *r)
 {
+	for (struct rec_server *s = r->server; s < r->server + r->servers; s++)
+		if (r->f->v->now < peer_get(r->f->v, s->id)->left_out_until && rec_can_do_without(r, s))
+			s->state = REC_BLANK;
 	if (rec_lists_lack(r))
 		return;
 	r->phase = REC_COPY;

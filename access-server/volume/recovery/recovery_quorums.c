@@ -54,6 +54,20 @@ bool rec_some_wait(struct recovery *r, bool closed)
 	return false;
 }
 
+bool rec_can_do_without(struct recovery *r, struct rec_server *s)
+{
+	const struct file *f = r->f;
+	bool waits;
+
+	if (s->state != REC_READY || f->recovery.accept || f->recovery.attr_wait_all ||
+	    (f->recovery.log && s->sites & f->recovery.log_home))
+		return false;
+	s->state = REC_BLANK;
+	waits = rec_some_wait(r, false);
+	s->state = REC_READY;
+	return !waits;
+}
+
 static void on_widen(struct volume *v UNUSED, struct vol_timer *t)
 {
 	rec_consider(container_of(t, struct recovery, widen));

@@ -9,7 +9,7 @@ enum rec_state {
 	REC_SEALING,
 	REC_LISTING,
 	REC_READY,   /* sealed, complete and listed: it counts */
-	REC_BLANK,   /* sealed, but it does not have all of the file: it does not count */
+	REC_BLANK,   /* sealed, but it does not have all of the file, or is left out: it does not count */
 	REC_EMPTY,   /* the same, but it counts, because loss was accepted */
 	REC_CLOSED,  /* `closed` = this epoch is durable there */
 };
@@ -77,6 +77,7 @@ struct recovery {
 	struct rec_block *copy_next;
 	struct copy *copies;
 	unsigned copying;
+	struct vol_timer retry;     /* no copy begins until then, since a full server has refused one */
 	bool copy_failed;           /* since the last progress */
 	bool only_usual;            /* it tries to close on the usual quorums, though more may be listed */
 	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
@@ -120,6 +121,8 @@ bool rec_decides(const struct file *f, unsigned slots); /* ... and they also hav
 bool rec_some_wait(struct recovery *r, bool closed);
 /* Before the decision. True while it has to wait for another quorum; rec_consider() is called again. */
 bool rec_widens(struct recovery *r);
+/* True if the others that count can decide and close every block. Before the decision, and after it. */
+bool rec_can_do_without(struct recovery *r, struct rec_server *s);
 void rec_copy_failed(struct recovery *r); /* fewer replicas may be enough afterwards */
 
 /* --- recovery_log.c --- */
