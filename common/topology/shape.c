@@ -1,4 +1,5 @@
 /* What a map offers: sites, machines and disks. And how much two layouts of a file have in common. */
+#include "common/topology/classes.h"
 #include "common/topology/quorums.h"
 
 unsigned map_site_servers(const struct map *m, uint16_t site)
@@ -143,13 +144,52 @@ unsigned map_layouts_share(file_id_t file, struct map_layout a, struct map_layou
 	return n;
 }
 
+/* True if servers have only joined the site. A block ranks the others as before, so it takes none of them that
+ * it did not have. */
+static bool only_joined(file_id_t file, struct map_layout a, struct map_layout b, uint16_t site)
+{
+	const struct map_rule by = map_rule_of(a.map, file_project(file));
+	const struct map_rule to = map_rule_of(b.map, file_project(file));
+	const struct disk_class *class = map_class_wanted(a.map, &by, site, 0);
+
+	for (unsigned k = 0; k < replicas_in(a, site); k++)
+		if (!class_same(map_class_wanted(a.map, &by, site, k), class) ||
+		    !class_same(map_class_wanted(b.map, &to, site, k), class))
+			return false;
+	for (const struct map_server *s = a.map->server; s < a.map->server + a.map->servers; s++) {
+		const struct map_server *t = in_both(s, b.map, site);
+
+		if (s->site == site && (!t || t->weight != s->weight || !class_same(&t->class, &s->class)))
+			return false;
+	}
+	return map_site_renamed(a.map, b.map, site) == 0;
+}
+
+/* True if all of the site's replicas prefer one class, and that leaves none of them to this server. */
+static bool is_passed_over(file_id_t file, struct map_layout l, const struct map_server *s)
+{
+	struct map_rule rule = map_rule_of(l.map, file_project(file));
+	const struct disk_class class = *map_class_wanted(l.map, &rule, s->site, 0);
+
+	for (unsigned k = 1; k < replicas_in(l, s->site); k++)
+		if (!class_same(map_class_wanted(l.map, &rule, s->site, k), &class))
+			return false;
+	rule.class = class;
+	return replicas_in(l, s->site) <= map_site_replicas(l.map, &rule, s->site) &&
+	       !map_server_serves(l.map, &rule, s);
+}
+
 bool map_layout_brings(file_id_t file, struct map_layout a, struct map_layout b, const struct map_server *s)
 {
 	const unsigned in_a = replicas_in(a, s->site), in_b = replicas_in(b, s->site);
 
 	if (in_b == 0 || (in_both(s, a.map, s->site) && in_a == map_site_servers(a.map, s->site)))
 		return false;
-	return in_b > in_a || changes(file, a, b, s->site) > 0;
+	/* A new server has to be closed as complete, even if it gets no block. */
+	if (in_b > in_a || !in_both(s, a.map, s->site))
+		return true;
+	return changes(file, a, b, s->site) > 0 && !is_passed_over(file, b, s) &&
+	       !only_joined(file, a, b, s->site);
 }
 
 bool map_layout_uses(struct map_layout a, server_id_t id)

@@ -103,6 +103,7 @@ struct file_state {
 	bool gone;                /* the catalog said so: nothing is accepted any more */
 	bool leaving;             /* being deleted, since its replica is in another site now */
 	bool moved_here;          /* by the request its replica moved here: nothing is known of it */
+	bool asked_since_seal;    /* the collector has asked the catalog, and no seal has come since */
 	bool only_written;        /* nobody asked for a seal in the epoch of the seal: so nobody counts on
 	                             more than what belongs here. False if that is not known */
 	server_id_t writer;       /* who changed a block last; 0: not known */
@@ -337,6 +338,7 @@ void file_seal(const struct replica *r, struct file_state *f, uint64_t map, uint
 void file_seal_stored(struct file_state *f, uint64_t epoch); /* a change of that epoch is durable */
 void file_close(struct file_state *f, const struct msg_close *q, unsigned n); /* with its n exceptions */
 void file_meet_install(struct file_state *f); /* it may have blocks now that lie elsewhere */
+void file_note_asked(struct file_state *f);   /* the collector asks the catalog about it */
 void file_set_tidy(struct file_state *f);     /* it has none of those */
 void file_deleted(struct file_state *f, bool may_return); /* durably; one that may return starts afresh */
 /* A write or an install arrived in that epoch. */

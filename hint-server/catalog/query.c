@@ -1,5 +1,6 @@
 /* Answers to q_*: nothing here changes anything. */
 #include "hint-server/catalog/local/local.h"
+#include "hint-server/catalog/leftovers.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
@@ -254,7 +255,7 @@ static bool core_asks(struct catalog *c, session_id_t session, struct server_rec
 
 /* Which of the files in question were deleted, or have left the asker: only those may be removed there
  * (A15). */
-static enum status q_files(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
+static enum status files_may_go(struct catalog *c, const struct msg *q, bool full, struct catalog_reply *reply)
 {
 	const struct span inos = q->q_files.inos;
 	uint8_t *p = reply_bytes(reply, inos.len / Q_FILES_BYTES * Q_FILES_ANSWER_BYTES);
@@ -272,13 +273,25 @@ static enum status q_files(struct catalog *c, const struct msg *q, struct catalo
 		if (meta_file_gone(c, ino)) {
 			memset(p + len, 0, Q_FILES_ANSWER_BYTES);
 			put_u64le(p + len, ino);
-		} else if (!core || !placing_may_go(c, inos.p + at, asker.id, p + len)) {
+		} else if (!core || !placing_may_go(c, inos.p + at, asker.id, full, p + len)) {
 			continue;
 		}
 		len += Q_FILES_ANSWER_BYTES;
 	}
 	reply->m.r_bytes.bytes = (struct span){p, len};
 	return STATUS_OK;
+}
+
+static enum status q_files(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
+{
+	return files_may_go(c, q, false, reply);
+}
+
+int catalog_query_files_of_full(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
+{
+	reply_start(reply, MSG_TYPE_r_bytes, q, STATUS_OK);
+	reply->m.r_bytes.status = (uint16_t)files_may_go(c, q, true, reply);
+	return c->rc;
 }
 
 static enum status q_map(struct catalog *c, const struct msg *q, struct catalog_reply *reply)

@@ -3,7 +3,7 @@ file(GLOB administration CONFIGURE_DEPENDS ../admin/*.c ../health/*.c)
 dc_library(dc_quorum ${administration}
 	hint.c hint_messages.c hint_start.c
 	jobs/auto_rebuild.c jobs/auto_rebuild_plan.c jobs/deletions.c jobs/drill_state.c jobs/images_in_use.c jobs/trash.c
-	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
+	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/move_route.c jobs/moves.c jobs/orphans.c
 	jobs/repairs.c jobs/retire.c jobs/shares.c jobs/stalls.c jobs/takeovers.c
 	jobs/verdict.c jobs/votes.c
 	leases/claims.c leases/grace.c leases/lease_drain.c leases/leases.c leases/lock_waits.c

@@ -105,4 +105,6 @@ enum catalog_bug {
 	CATALOG_BUG_MOVES_BESIDE_LAG, /* A4: the catalog moves a replica while another one lags */
 	CATALOG_BUG_STAYS_UNFLAGGED, /* A4: below level 30 a failed move does not flag the replica that stays */
 	CATALOG_BUG_UNSUMMED, /* A20: no record of the catalog gets a range sum */
+	CATALOG_BUG_FULL_KEEPS_LEFT, /* B18: a full server keeps blocks that have left while a file lags */
+	CATALOG_BUG_FULL_SHEDS_EARLY, /* B18: ... or deletes those that are only about to leave it */
 };

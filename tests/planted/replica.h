@@ -37,4 +37,5 @@ enum replica_bug {
 	REPLICA_BUG_CLOSES_UNSEALED, /* A8: a close is accepted above the seal */
 	REPLICA_BUG_SCRUB_DROPS_OVERFLOW, /* P7: a bad page that the list has no room for is forgotten */
 	REPLICA_BUG_SCRUB_TRUSTS_WRITE, /* P7: a block counts as repaired when its first bad page is written */
+	REPLICA_BUG_DROPS_AFTER_SEAL, /* B18: a full server deletes blocks that a move counts on */
 };

@@ -135,6 +135,11 @@ bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 		resync_schedule(f, 0);
 		return true;
 	}
+	/* Its lease is on the way. A repair that a full disk refuses ends before the next poll. */
+	if (f && f->repair.background == &v->repair.repairs && !f->ledger.inherited) {
+		want(f, from, to, map);
+		return true;
+	}
 	f = vol_session_valid(v) && v->repair.moving.n < MOVERS_MAX ? background_add(v, &v->repair.moving, ino)
 	                                                            : NULL;
 	if (!f)

@@ -1,8 +1,8 @@
 /* Makes a replica that is about to move whole at its new place, beside those that count. Then the
  * release of the lease moves it (hint-server/catalog/placement/op_move.c).
  *
- * The holder of the exclusive lease does this, while no replica of the file lags except the one that
- * leaves: that one may be on a dead server. Each core server of the new place is resynced (server_resync.h),
+ * The holder of the exclusive lease does this. The replica that leaves may lag, or be on a dead server, and
+ * move_plan.c says which others may lag. Each core server of the new place is resynced (server_resync.h),
  * again and again until little differs. Then it is closed as complete except for these blocks. From its
  * last listing on, every block that is written is noted; the release says which these are. So three
  * replicas count for each block all the time, or two for one that was written in the last moments.
@@ -19,6 +19,7 @@
 #include "access-server/volume/recovery/copy.h"
 #include "access-server/volume/repair/server_resync.h"
 #include "access-server/volume/repair/work.h"
+#include "common/topology/replica_marks.h"
 
 #define COPIES_FILE 4
 #define PASSES_MAX 8
@@ -48,6 +49,7 @@ struct fill {
 	unsigned next;            /* among the blocks that differ there */
 	struct copy *copies;
 	unsigned running;
+	struct stale_map carried; /* for the release: the marks of the replicas that stay */
 };
 
 static struct fill *fill_of(struct server_resync *s)
@@ -109,6 +111,7 @@ void fill_stop(struct file *f)
 	drop_pass(fill);
 	for (unsigned i = 0; i < fill->targets; i++)
 		stale_fini(&fill->target[i].lacks);
+	stale_fini(&fill->carried);
 	mem_free(fill->target);
 	mem_free(fill);
 }
@@ -235,7 +238,8 @@ static bool copy_one(struct fill *fill, uint64_t no)
 		i++;
 	if (n == 0 || (i == n && !fill->plan.fitted))
 		return false;
-	if (i == n) { /* the one that leaves is the only source */
+	/* The one that leaves may be the only source, or the only one that is up. */
+	if (i == n || (i > 0 && fill->plan.fitted && peer_get(f->v, server[order[i]])->down)) {
 		i = 0;
 		leaves = (leaves + 1) % SITES_WANTED;
 	}
@@ -374,7 +378,8 @@ static bool leaves_to_repair(struct fill *fill, unsigned absent)
 
 	if (fill->pass >= PASSES_MAX)
 		return fill->resync.n <= max;
-	if (fill->resync.n > (moves_two(fill) ? 0 : MIN(max, (unsigned)LITTLE)))
+	if (fill->resync.n > MIN(max, (unsigned)LITTLE) ||
+	    (fill->resync.n > 0 && (moves_two(fill) || move_carries(fill->f, &fill->plan))))
 		return false;
 	return absent == 0 || space_move_defer(v, target(fill)->id, absent * file_block_bytes(fill->f));
 }
@@ -547,6 +552,8 @@ static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, 
 		if (i < SLOTS && (fill->plan.fitted ? stale_add(stale, no, no, i, allowed)
 		                                       : stale_set(stale, no, no, i)) < 0)
 			return false;
+		if (!stale_empty(&fill->carried) && move_weakens(f, &fill->plan, stale, no))
+			return false;
 		if (no == run->last)
 			return true;
 	}
@@ -574,26 +581,45 @@ void fill_confirm(struct file *f)
 {
 	if (fill_ready(f) && move_others_lag(f))
 		fill_stop(f);
+	if (!fill_ready(f))
+		return;
+	struct fill *fill = f->repair.fill;
+
+	stale_fini(&fill->carried);
+	if (move_carries(f, &fill->plan) && !move_carry_marks(f, &fill->plan, &fill->carried))
+		fill_stop(f);
+}
+
+/* The catalog judges by the same estimate, and would leave the file unclean. */
+static bool leaves_replica(const struct fill *fill, const struct stale_map *stale)
+{
+	const struct replica_marks marks = marks_of_map(fill->plan.site, stale);
+
+	return stale_empty(&fill->carried) ||
+	       !(marks_current_sets(&marks, fill->plan.map, NULL, NULL) & slot_set(0));
 }
 
 /* f->blocks.stale itself does not change: if the session ends before the answer, the file stays where it is. */
 bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_map *stale)
 {
 	const struct fill *fill = f->repair.fill;
+	bool told = true;
 
 	if (!fill_ready(f) || f->blocks.unclean)
 		return false;
 	CHECK(fill->resync.phase == RESYNC_IDLE && fill->running == 0);
 	/* A new place begins without the gaps that replicas had at the old one. But a catalog that may accept
 	 * the release without its move has to hear of the gaps of both places (trap A4). */
-	if (fill->plan.fitted)
+	if (fill->plan.fitted) {
 		stale_fini(stale);
-	else if (f->repair.to_move.from != f->repair.to_move.to &&
-	         f->v->env->levels.cluster >= LEVEL_MOVE_REFUSED)
+		stale_copy(stale, &fill->carried);
+	} else if (f->repair.to_move.from != f->repair.to_move.to &&
+	           f->v->env->levels.cluster >= LEVEL_MOVE_REFUSED) {
 		stale_clear(stale, 0, BLOCK_ATTR, fill->plan.k);
-	for (unsigned i = 0; i < fill->targets; i++) {
-		if (lacks(f, &fill->target[i], stale))
-			continue;
+	}
+	for (unsigned i = 0; i < fill->targets && told; i++)
+		told = lacks(f, &fill->target[i], stale);
+	if (!told || !leaves_replica(fill, stale)) {
 		stale_fini(stale); /* too many gaps: nothing moves this time */
 		stale_copy(stale, &f->blocks.stale);
 		return false;

@@ -293,7 +293,8 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	if (peer_get(f->v, server[to])->down || (!stands_in && recovery_block_waits(f, no)) ||
 	    (lag_unsynced(f, server[to]) && server[to] != r->filled && !(stands_in >> to & 1)))
 		return false;
-	if (!f->repair.only && !space_copy_may_try(f->v, server[to])) {
+	/* Failures end a background repair, but must not end the move that would make space for it. */
+	if ((!f->repair.only || f->repair.fill) && !space_copy_may_try(f->v, server[to])) {
 		repair_note_server(f, server[to]);
 		if (b)
 			lag_stand_down(b, to);

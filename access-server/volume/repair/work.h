@@ -55,8 +55,16 @@ struct move_plan {
 /* False: the map is being fetched. plan.k = SITES_WANTED: such a move is not possible. */
 bool move_plan(const struct file *f, struct move_plan *out);
 bool move_fills(const struct file *f, const struct move_plan *p, const struct map_server *s); /* with blocks */
-/* True if a replica that does not leave is out of sync. That is repaired first. */
+/* True if a replica that does not leave is out of sync, and has to be repaired first. */
 bool move_others_lag(const struct file *f);
+/* True if one is out of sync that the move can leave as it is. */
+bool move_carries(const struct file *f, const struct move_plan *p);
+/* Adds the marks of the replicas that stay to `out`, by the slots of the new layout. False: they leave too few
+ * replicas there. */
+MUST_CHECK bool move_carry_marks(const struct file *f, const struct move_plan *p, struct stale_map *out);
+/* For a release, whose marks are all in the file's stale map. True if the block would lose a current replica,
+ * and have no usual quorum of them by `stale`, the stale map of the new layout. */
+bool move_weakens(const struct file *f, const struct move_plan *p, const struct stale_map *stale, uint64_t no);
 
 /* --- move_fill.c --- */
 enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };

@@ -124,6 +124,8 @@ static void ask(struct replica *r)
 		struct file_state *f = file_get(r, a->file);
 		uint8_t *p = files + Q_FILES_BYTES * i;
 
+		if (f)
+			file_note_asked(f);
 		a->map = f ? f->rec.map : 0;
 		a->seal = f ? f->rec.seal : UINT64_MAX;
 		put_u64le(p, a->file);

@@ -7,14 +7,18 @@
  * this block is good already. It asks for a seal first, so:
  * - it is over if the seal rose since the catalog was asked;
  * - while the file is held in the epoch of the seal, only what this server knows to have met with writes
- *   alone in that epoch is touched (only_written);
+ *   alone in that epoch is touched (only_written). A full disk cannot wait for the end of that epoch. If the
+ *   catalog says that no later map exists, no seal before the question was for a move, so only one after it
+ *   counts (trap B18);
  * - a seal waits for every drop under way, and none begins behind it.
  * Before the first drop the record names the map, so that nobody is answered who goes by an older one.
  *
  * `tidy` in the record says that nothing is left to go by that map: the catalog need not answer again.
  *
  * An install may bring a block that belongs elsewhere, so all blocks have to be looked at after the last one.
- * That is put off while a file is repaired: each look would only be followed by the next. */
+ * That is put off while a file is repaired: each look would only be followed by the next. But on a full
+ * disk the repair waits for the space. */
+#include "common/topology/capacity.h"
 #include "common/topology/quorums.h"
 #include "core-server/replica/internal.h"
 
@@ -28,6 +32,7 @@ struct tidy {
 	uint64_t place, newest;
 	uint16_t site[SLOTS];
 	bool held;
+	bool no_later_map;
 	bool began, recorded;
 	bool more;                /* something stays: in use, or placed here by the newest map only */
 	uint64_t next;
@@ -49,11 +54,13 @@ void tidy_note_install(struct replica *r, file_id_t file)
 static bool put_off(struct replica *r, file_id_t file)
 {
 	nsec_t now = r->env->now(r->env);
+	struct store_space space;
 
 	for (struct tidy_repair *p = r->tidy.repair; p < r->tidy.repair + TIDY_REPAIRS; p++) {
 		if (p->file != file || now >= p->last + REPAIR_OVER)
 			continue;
-		if (now < p->since + PUT_OFF_MAX)
+		store_get_space(r->store, &space);
+		if (now < p->since + PUT_OFF_MAX && capacity_for_moves(space.total, space.free) > 0)
 			return true;
 		p->since = now;
 	}
@@ -74,6 +81,9 @@ void tidy_add(struct replica *r, const uint8_t *a, uint64_t map, uint64_t seal)
 
 	for (unsigned i = 0; i < SITES_WANTED; i++)
 		t.site[i] = get_u16le(a + 24 + 2 * i);
+	t.no_later_map = t.newest == 0;
+	if (t.no_later_map)
+		t.newest = (uint32_t)t.place;
 	if (put_off(r, t.file))
 		return; /* the next walk over all files finds it again */
 	r->tidy.list = mem_resize(r->tidy.list, r->tidy.n + 1, sizeof(t));
@@ -144,7 +154,7 @@ static bool lies_here(const struct replica *r, const struct tidy *t, const struc
 static bool may_drop(const struct tidy *t, const struct file_state *f)
 {
 	return !f->gone && f->exists && f->rec.seal == t->seal && f->rec.map == t->map &&
-	       (!t->held || f->only_written);
+	       (!t->held || f->only_written || (t->no_later_map && f->asked_since_seal));
 }
 
 /* Installs that are not durable yet are not listed, and may bring blocks that belong elsewhere. Writes do

@@ -236,6 +236,7 @@ void file_seal(const struct replica *r, struct file_state *f, uint64_t map, uint
 {
 	file_raise_seal(f, epoch);
 	f->only_written = false;
+	f->asked_since_seal = false;
 	if (!f->exists) {
 		f->rec.complete = file_complete(r, f);
 		f->rec.tidy = true;
@@ -262,6 +263,11 @@ void file_close(struct file_state *f, const struct msg_close *q, unsigned n)
 		f->rec.complete = true;
 		f->rec.damaged = false;
 	}
+}
+
+void file_note_asked(struct file_state *f)
+{
+	f->asked_since_seal = true;
 }
 
 void file_set_tidy(struct file_state *f)

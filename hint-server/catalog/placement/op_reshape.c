@@ -2,8 +2,9 @@
  * files move that do not have three sites before and after.
  *
  * As in op_move.c, the holder has filled the new places and its release is the move. The stale map in it is
- * that of the new places, and names the blocks that were written in the last moments. Where the replicas that
- * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them.
+ * that of the new places. It names the blocks that were written in the last moments, and the replicas that stay
+ * and lag. Where the current replicas of a block contain no usual quorum, they are listed as one: a recovery
+ * has to meet them.
  *
  * Such a release does not say what lags at the old places. So if the file cannot move any more, it is refused,
  * and the holder sends an ordinary one. */

@@ -49,7 +49,7 @@ bool move_release_refused(struct catalog *c, const struct inode *i, const struct
 /* Moves the replica as the release says, if that is possible. The caller stores the inode (op_move.c). */
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
 /* True if the core server that asks may delete some of an existing file: question and answer of q_files. */
-bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer);
+bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, bool full, uint8_t *answer);
 
 /* --- op_quorums.c, op_policy.c --- */
 

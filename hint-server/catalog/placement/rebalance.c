@@ -363,8 +363,10 @@ static bool inherits(const struct catalog *c, const struct map *by, const struct
  * to go on with, unless the file has no name and so does not move.
  *
  * Nothing goes while a replica lags, unless the asker inherits from a drained server. If that one is dead the
- * lag ends only with the move, which may need the space. */
-bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer)
+ * lag ends only with the move, which may need the space. So may the repair, if the asker is `full` and keeps a
+ * part of the file. If no later map exists, nobody can be creating a replica there, and the answer says so by
+ * naming 0 as the newest map (trap B18). */
+bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, bool full, uint8_t *answer)
 {
 	const uint64_t seal = get_u64le(asked + 8), tidy = get_u64le(asked + 16);
 	const struct map *by;
@@ -381,12 +383,13 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	held = i.epoch == seal && i.holder != 0;
 	const struct sites sites = sites_of(&i);
 
-	if (i.flags & INO_STALE && !inherits(c, by, &sites, asker))
+	full = full && replica_at(c->map, asker, &sites) < SLOTS && catalog_level(c) >= LEVEL_MOVE_REFUSED;
+	if (i.flags & INO_STALE && !full && !inherits(c, by, &sites, asker))
 		return false;
 	now = replica_at(by, asker, &sites);
 	moves = inode_in_use(c, &i);
 	next = moves ? replica_at(c->map, asker, &sites) : now;
-	const uint64_t newest = moves ? c->meta.map : i.map;
+	const uint64_t newest = full && i.map == c->meta.map ? 0 : moves ? c->meta.map : i.map;
 
 	if (now == SLOTS && next == SLOTS) {
 		put_answer(answer, &i, newest, Q_FILES_LEFT, now);

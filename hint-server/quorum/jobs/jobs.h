@@ -210,6 +210,12 @@ void repairs_look_again(struct hint *h);                     /* a core server is
 uint64_t repairs_first_free(struct hint *h); /* the first file to repair if anybody could take it now, or 0 */
 void repairs_drop(struct hint *h);
 
+/* --- move_route.c --- */
+void route_note_full(struct hint *h);   /* which core servers have no space for moves now */
+void route_forget_full(struct hint *h); /* no file has to move any more */
+/* Changes a step that is about to be given out, if such a server is involved. */
+void route_around_full(struct hint *h, struct catalog_move *move);
+
 /* --- moves.c --- */
 void moves_reset(struct hint *h);                            /* the search begins anew */
 nsec_t moves_tick(struct hint *h, nsec_t now);

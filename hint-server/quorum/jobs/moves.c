@@ -15,7 +15,6 @@
  * A file is not given out while its new place has no space for moves. The movers look at the space, too,
  * before each block (access-server/volume/rpc/credits.c). */
 #include "common/base/bytes.h"
-#include "common/topology/capacity.h"
 #include "hint-server/catalog/classes.h"
 #include "hint-server/catalog/move_target.h"
 #include "hint-server/quorum/state.h"
@@ -125,9 +124,7 @@ static bool has_space(struct hint *h, struct full_sites full, const struct catal
 
 static bool takes_no_moves(const void *hint, server_id_t id)
 {
-	const struct sess *core = space_heard(hint, id);
-
-	return core && capacity_for_moves(core->stats.total, core->stats.free) == 0;
+	return space_stops_moves(space_heard(hint, id));
 }
 
 /* A full server that keeps the file from its next step; 0: none. */
@@ -136,8 +133,10 @@ static server_id_t full_target(struct hint *h, struct full_sites full, uint64_t 
 	struct catalog_move move;
 
 	if (!full.some || !catalog_move_wanted(h->catalog, ino, &move) || !move.map || !has_turn(h, &move) ||
-	    (move.from != move.to && has_space(h, full, &move)))
+	    (move.from != move.to && has_space(h, full, &move)) ||
+	    !catalog_move_target(h->catalog, &move, takes_no_moves, h))
 		return 0;
+	route_around_full(h, &move);
 	return catalog_move_target(h->catalog, &move, takes_no_moves, h);
 }
 
@@ -185,6 +184,8 @@ static void walk_end(struct hint *h, nsec_t now)
 	m->filler = m->left.files > 0 || m->left.grow > 0 || m->left.spread > 0;
 	if (m->found.files == 0)
 		m->map_left = m->map;
+	if (!m->filler)
+		route_forget_full(h);
 	end_class_changes(h);
 }
 
@@ -534,6 +535,7 @@ static bool find(struct hint *h, struct full_sites full, session_id_t asker, str
 		best->given = now + GIVEN_FOR;
 		best->by = by;
 		pass_dead(h, out);
+		route_around_full(h, out);
 	}
 	hint_wake(h, now); /* the list may have room now */
 	return best != NULL;
@@ -547,6 +549,8 @@ void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	uint8_t *p = m->answer;
 	struct catalog_move move = {0};
 
+	if (full.some)
+		route_note_full(h);
 	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, full, ask->session, &move); n++) {
 		put_u64le(p, move.ino);
 		put_u16le(p + 8, move.from);

@@ -4,6 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
+#include "hint-server/catalog/leftovers.h"
 #include "hint-server/quorum/requests/private.h"
 
 #include <sys/stat.h>
@@ -429,6 +430,13 @@ static bool tell_space(struct hint *h, const struct msg_q_statfs *q, struct msg_
 	return true;
 }
 
+static int ask_catalog(struct hint *h, const struct msg *q)
+{
+	if (q->type == MSG_TYPE_q_files && space_stops_moves(sess_find(h, q->q_files.session)))
+		return catalog_query_files_of_full(h->catalog, q, &h->requests.scratch);
+	return catalog_query(h->catalog, q, &h->requests.scratch);
+}
+
 bool query_run(struct hint *h, struct request *r)
 {
 	struct msg *reply = &h->requests.scratch.m;
@@ -470,7 +478,7 @@ bool query_run(struct hint *h, struct request *r)
 		takeovers_asked(h, &r->m.q_durability);
 	if (r->m.type == MSG_TYPE_q_files)
 		end_makers(h, r->m.q_files.inos);
-	rc = catalog_query(h->catalog, &r->m, &h->requests.scratch);
+	rc = ask_catalog(h, &r->m);
 	if (rc) {
 		hint_fail(h, rc, "the catalog cannot be read");
 		return false;

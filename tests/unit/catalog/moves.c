@@ -1,3 +1,4 @@
+#include "hint-server/catalog/leftovers.h"
 #include "tests/unit/catalog/world.h"
 
 TestSuite(catalog_moves, .init = world_setup, .fini = world_teardown);
@@ -284,6 +285,41 @@ Test(catalog_moves, the_heir_of_a_drained_server_may_tidy_a_file_that_lags)
 	cr_assert(may_go(7, f, epoch, 0, &what));
 	cr_assert_eq(what, Q_FILES_PLACED);
 	cr_assert_not(may_go(1, f, epoch, 0, &what), "the drained one keeps all");
+}
+
+/* The newest map in the answer to a full core server 1; UINT64_MAX: nothing may go. */
+static uint64_t newest_told_to_full(uint64_t ino)
+{
+	uint8_t asked[Q_FILES_BYTES] = {0};
+	const struct msg q = {
+		.type = MSG_TYPE_q_files,
+		.q_files = {.session = catalog_session_of(w.cat, 1), .inos = {asked, sizeof(asked)}},
+	};
+	const struct span *answer = &w.reply.m.r_bytes.bytes;
+
+	put_u64le(asked, ino);
+	put_u64le(asked + 8, inode_of(ino).fields.epoch);
+	cr_assert_eq(catalog_query_files_of_full(w.cat, &q, &w.reply), 0);
+	return answer->len ? get_u64le(answer->p + 16) : UINT64_MAX;
+}
+
+/* Its repair may wait for that space. Once a later map exists, a holder may count on what is there. */
+Test(catalog_moves, a_full_server_may_tidy_a_file_that_lags)
+{
+	uint64_t f = make_held(w.a, "f"), map = inode_of(f).fields.map;
+	struct msg raise = {.type = MSG_TYPE_op_level, .level = LEVEL_MOVE_REFUSED,
+	                    .op_level.level = LEVEL_MOVE_REFUSED};
+	unsigned what = 9;
+
+	cr_assert_eq(apply(&raise), STATUS_OK);
+	cr_assert_eq(register_core(7, 70, 1, 0), STATUS_OK);
+	cr_assert_eq(release_to(f, 1, 1, map + 1, replica_in(f, 1)), STATUS_OK);
+	cr_assert_not(may_go(1, f, inode_of(f).fields.epoch, 0, &what));
+	cr_assert_eq(newest_told_to_full(f), 0);
+	cr_assert_eq(register_core(8, 80, 1, 0), STATUS_OK);
+	cr_assert_eq(newest_told_to_full(f), map + 2);
+	drain(1, true);
+	cr_assert_eq(newest_told_to_full(f), UINT64_MAX, "a drained one keeps all");
 }
 
 /* An O_TMPFILE may get a name after its core server got a new disk. */

@@ -68,9 +68,13 @@ static struct span answer_files(struct span asked, uint8_t answer[Q_FILES_ANSWER
 	}
 	put_u64le(answer, rig.gone);
 	if (rig.map) {
-		put_u64le(answer, FILE_7 | (uint64_t)Q_FILES_PLACED << Q_FILES_WHAT_SHIFT);
+		const uint64_t what = rig.held ? Q_FILES_HELD : Q_FILES_PLACED;
+
+		if (rig.seal_overtakes)
+			rig_seal(1);
+		put_u64le(answer, FILE_7 | what << Q_FILES_WHAT_SHIFT);
 		put_u64le(answer + 8, rig.map->version);
-		put_u64le(answer + 16, rig.map->version);
+		put_u64le(answer + 16, rig.held ? 0 : rig.map->version);
 		for (uint16_t i = 0; i < SITES_WANTED; i++)
 			put_u16le(answer + 24 + 2 * i, i + 1);
 	}

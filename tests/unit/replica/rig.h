@@ -40,6 +40,8 @@ extern struct rig {
 	uint64_t gone;         /* the file the catalog says is gone */
 	uint64_t asked;        /* how many ids it was asked about */
 	const struct map *map; /* by which it says that FILE_7 lies in the sites 1, 2 and 3; or NULL */
+	bool held;             /* ... and that it is held in the epoch of the seal, and no later map exists */
+	bool seal_overtakes;   /* a seal of epoch 1 arrives before each such answer */
 } rig;
 
 void rig_start(void);               /* formatted, serving, session for ever, complete from 0 */

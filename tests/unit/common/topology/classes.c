@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/mem.h"
 #include "common/topology/classes.h"
 #include "common/topology/quorums.h"
+#include "common/topology/shares.h"
 #include "common/topology/usable.h"
 
 #define DISKS_MAX 6 /* in a site */
@@ -150,6 +152,83 @@ Test(classes, no_more_servers_of_a_block_change_than_are_counted)
 		map_free(b);
 		map_free(a);
 	}
+}
+
+static void expect_brought_by_targets_only(struct map_layout now, struct map_layout then, unsigned n)
+{
+	server_id_t before[SLOTS], after[SLOTS];
+
+	for (const struct map_server *s = then.map->server; s < then.map->server + then.map->servers; s++)
+		if (map_layout_uses(then, s->id) && !map_layout_uses(now, s->id))
+			cr_assert(map_layout_brings(FILE_ID, now, then, s), "map %u: a new one is not closed",
+			          n);
+	for (uint64_t block = 0; block < BLOCKS; block++) {
+		cr_assert_eq(map_place(now.map, now.site, FILE_ID, block, before), 0);
+		cr_assert_eq(map_place(then.map, then.site, FILE_ID, block, after), 0);
+		for (unsigned k = 0; k < SLOTS && after[k]; k++)
+			if (slot_of_server(before, after[k]) == SLOTS &&
+			    !map_layout_brings(FILE_ID, now, then, map_find_server(then.map, after[k])))
+				cr_assert_fail("map %u", n);
+	}
+}
+
+/* A move fills no other server, so a block that came to one would have an empty replica without a mark. */
+Test(classes, a_block_comes_only_to_servers_that_are_said_to_get_blocks)
+{
+	unsigned spared = 0;
+
+	for (unsigned n = 1, seed = 9; n <= 5 * SEEDS; n++) {
+		struct map *b = random_map(&seed), *less = map_without(b, draw(&seed, 1, b->servers), 0);
+		struct map *a = map_without(less, draw(&seed, 1, 2 * b->servers), 0);
+		uint16_t site[SLOTS], later[SLOTS];
+		const struct map_layout now = {a, site}, then = {b, later};
+
+		if (draw(&seed, 0, 3) == 0)
+			draw_server(&seed, &b->server[draw(&seed, 0, b->servers - 1)], 4);
+		if (draw(&seed, 0, 3) == 0)
+			draw_rule(&seed, b);
+		if (draw(&seed, 0, 1) == 0)
+			draw_step(&seed, draw(&seed, 0, 1) ? a : b);
+		if (map_choose_sites(a, FILE_ID, 0, site) == 0) {
+			map_fit_sites(b, FILE_ID, site, later);
+			expect_brought_by_targets_only(now, then, n);
+			spared += map_site_servers(b, site[0]) > map_site_servers(a, site[0]) &&
+			          map_site_servers(a, site[0]) > SITES_WANTED && a->server[0].site == site[0] &&
+			          !map_layout_brings(FILE_ID, now, then, &a->server[0]);
+		}
+		map_free(a);
+		map_free(less);
+		map_free(b);
+	}
+	cr_assert_gt(spared, 0, "a new disk brings the old ones nothing");
+}
+
+/* Each of two machines has a copy of every block, however small its disks are. */
+Test(classes, a_disk_that_leaves_a_room_of_two_machines_changes_no_share_on_the_other)
+{
+	struct map *now = map_new(6), *then;
+	struct server_share *before, *after;
+
+	now->four_copies = true;
+	now->site[now->sites++].id = 1;
+	now->site[now->sites++].id = 2;
+	for (; now->servers < 6; now->servers++) {
+		struct map_server *s = &now->server[now->servers];
+
+		*s = (struct map_server){.id = now->servers + 1, .site = now->servers < 4 ? 1 : 2, .weight = 1};
+		snprintf(s->machine, sizeof(s->machine), "m%u", now->servers % 2);
+	}
+	now->server[1].weight = now->server[3].weight = 20;
+	then = map_without(now, 4, 0);
+	before = map_shares(now, NULL);
+	after = map_shares(then, NULL);
+	cr_assert_float_eq(before[0].least, 0.25, 0.03);
+	cr_assert_eq(after[0].samples, before[0].samples);
+	cr_assert_float_eq(after[1].least, 0.5, 0.001);
+	mem_free(before);
+	mem_free(after);
+	map_free(then);
+	map_free(now);
 }
 
 Test(classes, each_step_replaces_one_server_of_a_block_and_is_known_to)
