@@ -89,6 +89,9 @@ bool sim_kv_damage(struct sim_kv *s, const struct kv_fault *f)
 	if (kv_walk(s->below, from, from.len, count_record, &records) < 0 || records == 0)
 		return false;
 	p.skip = f->place % records;
+	/* Damage to a page never makes LMDB show an empty store, which would be one that was not formatted. */
+	if (!f->letter && records > 1)
+		p.wanted = (unsigned)MIN(p.wanted, records - 1);
 	CHECK(kv_walk(s->below, from, 0, take_key, &p) == 0);
 	if (f->kind == KV_FAULT_CRASH) {
 		for (unsigned k = 0; k < p.n; k++)
