@@ -1,16 +1,19 @@
 /* machine fenced: whether a cluster manager may start a machine's guests elsewhere.
  *
- * It asks only the leader, and touches no mount: opening an image would take it from a partitioned guest
- * (trap H8). */
+ * It touches no mount: opening an image would take it from a partitioned guest (trap H8). The leader knows
+ * sessions and locks. Its leases prove no writer, since they outlast a close, so a server that has a session
+ * and no lock is asked for its open files (trap H2). */
 #include "cli/commands/commands.h"
 #include "cli/rpc/machines.h"
 #include "common/admin/verbs/fenced.h"
+#include "common/admin/verbs/server_files.h"
 #include "common/base/clock.h"
 
 #include <stdio.h>
 
 #define ASK_EVERY (250 * NSEC_MSEC)
 #define LAST_ANSWER_WITHIN NSEC_SEC
+#define SERVER_ANSWERS_WITHIN NSEC_SEC
 
 /* clang-format off */
 #define FENCED_RESULT_FIELDS(X) \
@@ -23,8 +26,10 @@ static const char *const state_text[] = {
 	[FENCE_UNKNOWN] = "is in a state that this release does not know",
 	[FENCE_LAPSED] = "has a lapsed session",
 	[FENCE_ENDED] = "has no session",
-	[FENCE_NO_LOCKS] = "holds no lock",
+	[FENCE_NO_LOCKS] = "holds no lock, and has no file open for writing",
 	[FENCE_HOLDS_LOCKS] = "has a session and holds locks",
+	[FENCE_WRITES] = "has a session and a file open for writing",
+	[FENCE_SILENT] = "has a session, and does not tell whether it writes",
 };
 
 /* If several machines have the name, all of them have to be fenced. */
@@ -37,6 +42,32 @@ static struct fenced_request access_servers(const struct cluster_status *status,
 	FOR_EACH_IN(server, &servers)
 		numbers_append(ctl_arena(), &request.servers, server->id);
 	return request;
+}
+
+/* The server may be behind NAT, or cut off from the leader, but with a session it reaches some hint server.
+ * Files that are open for writing come first in its answer. */
+static enum fence_state ask_server(struct ctl *c, server_id_t server)
+{
+	const struct config_hint *hints = c->config->hint;
+	struct open_files open;
+	bool answered = CALL_RELAYED(c, server, open_files, NULL, &open);
+
+	for (const struct config_hint *h = hints; !answered && h < hints + c->config->hints; h++)
+		answered = CALL_AT(c->ask, h->id, h->addr, server, SERVER_ANSWERS_WITHIN, open_files, NULL,
+		                   &open, NULL) == 0;
+	if (!answered)
+		return FENCE_SILENT;
+	return open.files.n > 0 && open.files.at[0]->writing ? FENCE_WRITES : FENCE_NO_LOCKS;
+}
+
+static void find_writers(struct ctl *c, struct fenced_reply *reply)
+{
+	FOR_EACH_IN(server, &reply->servers) {
+		if (server->state != FENCE_NO_LOCKS)
+			continue;
+		server->state = ask_server(c, server->id);
+		reply->fenced &= server->state == FENCE_NO_LOCKS;
+	}
 }
 
 static const char *explain(const struct fenced_reply *reply)
@@ -93,6 +124,7 @@ static enum ctl_exit run(struct ctl *c, const char *name)
 
 		if (!CALL_LEADER(with_time_left(c, until), fenced, &request, &reply))
 			return CTL_FAILED;
+		find_writers(c, &reply);
 		if (!reply.fenced && clock_boottime() + ASK_EVERY < until)
 			continue;
 		result.fenced = reply.fenced;
@@ -105,7 +137,9 @@ static enum ctl_exit run(struct ctl *c, const char *name)
 static const char help[] =
 	"usage: distcloud machine fenced [--timeout TIME] NAME\n\n"
 	"Tells a cluster manager whether the guests of the machine with this name or address may start\n"
-	"elsewhere. The answer is yes if each of its access servers has lost its session, or holds no lock.\n"
+	"elsewhere. The answer is yes if each of its access servers has lost its session, or holds no lock\n"
+	"and has no file open for writing. It cannot see a guest that uses another machine's access server,\n"
+	"as a client of NFS may, or storage outside the datastore.\n"
 	"It fences nothing itself: a machine that returns goes on with the images that nobody has taken.\n"
 	"It waits for a yes until the timeout, by default for 10 s.\n\n"
 	"Exit code 0: yes; 1: no, or the machine is unknown; 2: no leader answers, or the cluster is below\n"

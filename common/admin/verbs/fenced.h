@@ -7,9 +7,10 @@
 #define FENCED_SERVERS_MAX 256
 
 /* clang-format off */
+/* Only the command finds the last two, by asking a server without locks. */
 #define FENCE_STATES(X) \
 	X(FENCE_LAPSED, "lapsed") X(FENCE_ENDED, "ended") X(FENCE_NO_LOCKS, "no-locks") \
-	X(FENCE_HOLDS_LOCKS, "holds-locks")
+	X(FENCE_HOLDS_LOCKS, "holds-locks") X(FENCE_WRITES, "writes") X(FENCE_SILENT, "silent")
 SCHEMA_ENUM(fence_state, FENCE_UNKNOWN, FENCE_STATES);
 
 #define FENCED_REQUEST_FIELDS(X) X(NUMBERS, servers)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`distcloud machine fenced` for a machine that is idle, holds a lock, meets a new leader, hangs and returns.
+"""`distcloud machine fenced` for a machine that is idle, writes without a lock, holds one, meets a new leader, hangs and returns.
 
 usage: fenced.py BINDIR DIRECTORY
 """
@@ -17,7 +17,8 @@ from cluster import Cluster, main_guard, wait_for
 # In a process of its own, since each child of the test would close the file, and so wait for a server that hangs.
 WRITER = """import fcntl, os, sys
 image = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
-fcntl.lockf(image, fcntl.LOCK_EX)
+if sys.argv[2] == "locked":
+    fcntl.lockf(image, fcntl.LOCK_EX)
 for _ in range(2):
     os.write(image, b"data")
     os.fsync(image)
@@ -41,6 +42,13 @@ def expect_answer(cluster, name, code, states, timeout="1s"):
     expect(answer == (code, states), f"{name}: {answer} instead of {code} and {states}")
 
 
+def start_writer(access, how):
+    writer = subprocess.Popen([sys.executable, "-c", WRITER, f"{access.mount}/image", how], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True)
+    expect(writer.stdout.readline() == "written\n", "the writer has not started")
+    return writer
+
+
 def test(cluster):
     cluster.start()
     access = cluster.of("access")[0]
@@ -48,9 +56,13 @@ def test(cluster):
     expect_answer(cluster, "nobody", 1, [])
     expect_answer(cluster, address, 0, ["no-locks"])
 
-    writer = subprocess.Popen([sys.executable, "-c", WRITER, f"{access.mount}/image"], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE, text=True)
-    expect(writer.stdout.readline() == "written\n", "the writer has not started")
+    writer = start_writer(access, "unlocked")
+    expect_answer(cluster, address, 1, ["writes"])
+    writer.communicate("\n\n", 120)
+    with open(f"{access.mount}/image"):     # neither a reader counts, nor the lease that is left
+        expect_answer(cluster, address, 0, ["no-locks"], "30s")
+
+    writer = start_writer(access, "locked")
     expect_answer(cluster, address, 1, ["holds-locks"])
     shared_name = wait_for("its name", lambda: next(s.get("host") for s in cluster.status()["servers"] if s["id"] == access.id))
     wait_for("a no for the name that all three machines have",
