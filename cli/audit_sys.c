@@ -2,22 +2,36 @@
  * and does not tell whether a line was taken. The daemon adds the time. */
 #include "cli/audit.h"
 
+#include "cli/host/system.h"
 #include "common/base/text.h"
 #include "common/tls/token.h"
 
+#include <fcntl.h>
+#include <glob.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <syslog.h>
 #include <unistd.h>
 
 #define TEXT_BYTES_MAX 1800 /* with its header, a line fits the 2048 bytes of RFC 5424, section 6.1 */
 #define SEND_WITHIN_S 1
+#define SYNC_WITHIN "5" /* seconds */
+#define JOURNALD_SOCKET "/run/systemd/journal/dev-log"
+#define JOURNAL_FILES "/var/log/journal/*/system.journal"
 #define UNQUOTED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:,@+%"
 
 /* --- the socket --- */
+
+static const char *socket_path(void)
+{
+	const char *chosen = getenv("DISTCLOUD_AUDIT_SOCKET");
+
+	return chosen && *chosen ? chosen : _PATH_LOG;
+}
 
 static int send_by(int type, const char *path, const char *line)
 {
@@ -42,7 +56,7 @@ static int send_by(int type, const char *path, const char *line)
 /* A machine without the socket, such as a container, has no system log, and gets no warning. */
 static bool send_line(const char *text)
 {
-	const char *chosen = getenv("DISTCLOUD_AUDIT_SOCKET"), *path = chosen && *chosen ? chosen : _PATH_LOG;
+	const char *path = socket_path();
 	const char *line = arena_printf(ctl_arena(), "<%d>distcloud-audit[%d]: %s", LOG_AUTHPRIV | LOG_NOTICE,
 	                                (int)getpid(), text);
 	int rc = send_by(SOCK_DGRAM, path, line);
@@ -68,6 +82,44 @@ static void send_text(const char *text)
 			return;
 		text += len;
 	}
+}
+
+static bool goes_to_journald(void)
+{
+	struct stat used, journald;
+
+	return stat(socket_path(), &used) == 0 && stat(JOURNALD_SOCKET, &journald) == 0 &&
+	       used.st_dev == journald.st_dev && used.st_ino == journald.st_ino;
+}
+
+static bool sync_files(const glob_t *files)
+{
+	bool synced = true;
+
+	for (size_t i = 0; i < files->gl_pathc; i++) {
+		const int fd = open(files->gl_pathv[i], O_RDONLY | O_CLOEXEC);
+
+		synced &= fd >= 0 ? fsync(fd) == 0 : errno == ENOENT; /* it is being rotated */
+		if (fd >= 0)
+			close(fd);
+	}
+	return synced;
+}
+
+/* journald syncs only every five minutes, and only root may ask for more. Its answer proves that the lines are
+ * in its file, but that of systemd 252 does not wait for the disk. A journal without files is volatile. */
+static void sync_journal(void)
+{
+	const char *const argv[] = {"timeout", SYNC_WITHIN, "journalctl", "--sync", NULL};
+	glob_t files;
+
+	if (geteuid() != 0 || !goes_to_journald() || glob(JOURNAL_FILES, 0, NULL, &files) != 0)
+		return;
+	if (services_run(argv) != 0 || !sync_files(&files))
+		ctl_warn(
+			"warning: a power cut could lose this command's lines of the audit log; check journald "
+			"and its disk");
+	globfree(&files);
 }
 
 /* --- the text --- */
@@ -145,4 +197,5 @@ void audit_finish(const struct command *command, enum ctl_exit code)
 {
 	send_text(
 		arena_printf(ctl_arena(), "finished %s exit=%d: %s", login_user(), (int)code, command->words));
+	sync_journal();
 }

@@ -186,7 +186,7 @@ TESTS = [
     *script("operations/fenced.py", quick("fenced", 15, "fenced", megabytes=400)),
     *script("operations/audit.py", quick("audit", 10, "audit", megabytes=400)),
     *script("operations/audit_how_to.py", soak("audit-how-to", "the audit log's how-to, with journald and rsyslog"),
-            needs="rsyslogd journalctl"),
+            needs="loop rsyslogd journalctl"),
     *script("operations/add_site.py", full("add_site", 25)),
     *script("operations/small.py",
             *(full(f"small_{part}", 30, words=part)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Follows docs/how-to/audit-log.md with a journald and two rsyslog daemons of the test's own. There is no systemd, so the test
 starts them where the page calls systemctl, and connects the hint servers to the journal. The two daemons are in
-different time zones.
+different time zones. The journal is on a disk of its own, a copy of which shows what a power cut would leave.
 
 usage: audit_how_to.py BINDIR DIRECTORY
 """
@@ -19,6 +19,7 @@ from lab.install.pages import Page, shows
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
 JOURNAL = "/run/systemd/journal"
+DISK = "/run/journal.img"
 RESTART = "systemctl restart rsyslog\n"
 
 
@@ -30,8 +31,10 @@ def start_journald(daemons):
     for private in ("/run", "/var/log", "/var/spool/rsyslog", "/etc/rsyslog.d", "/etc/systemd"):
         run(["mount", "-t", "tmpfs", "private", private])
     pathlib.Path("/etc/systemd/journald.conf").write_text("[Journal]\nReadKMsg=no\nAudit=\nForwardToSyslog=yes\n")
+    run(["sh", "-ec", f"mkfs.ext4 -q {DISK} 64M; mkdir /var/log/journal; mount -o loop {DISK} /var/log/journal"])
     start(daemons, "/lib/systemd/systemd-journald")
     wait_for("journald", lambda: os.path.exists(f"{JOURNAL}/dev-log") and os.path.exists(f"{JOURNAL}/stdout"))
+    run(["journalctl", "--flush"])
     os.environ["DISTCLOUD_AUDIT_SOCKET"] = f"{JOURNAL}/dev-log"
 
 
@@ -56,6 +59,14 @@ def follow(page, step):
         raise page.differs(step, said()) from None
 
 
+def power_cut(cluster):
+    cluster.distcloud("rebuild", "pause", "2h")
+    left = run(["sh", "-ec", f"cp {DISK} /run/cut.img; mkdir /run/cut; mount -o loop /run/cut.img /run/cut; "
+                "journalctl -D /run/cut -t distcloud-audit -n 2 || true; umount /run/cut"])
+    if not shows("...\n... started ... rebuild pause 2h\n... finished ... exit=0: rebuild pause\n", left):
+        raise Failure(f"after a power cut the journal has:\n{left}")
+
+
 def test(cluster):
     page = Page("how-to/audit-log")
     os.environ.update(PATH=f"{cluster.bindir}:{os.environ['PATH']}:/usr/sbin", DISTCLOUD_CONFIG=f"{cluster.root}/distcloud.conf")
@@ -68,6 +79,7 @@ def test(cluster):
         cluster.demand_tls()
         for step in page.take("1."):
             follow(page, step)
+        power_cut(cluster)
         collector, sender = page.take("2.")
         change, result = page.take("3.")
         start_rsyslog(daemons, sender, f"{JOURNAL}/syslog", "JST-9")
