@@ -39,6 +39,8 @@ static struct stats_keeper count_keeper(const struct keeper_word *w)
 
 	if (w->crashed_at)
 		FIELD_SET(&k, crashed_ms_ago, (uint64_t)((clock_boottime() - w->crashed_at) / NSEC_MSEC));
+	if (!(w->flags & KEEPER_WATCHES))
+		FIELD_SET(&k, is_old, true);
 	return k;
 }
 

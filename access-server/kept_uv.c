@@ -115,6 +115,17 @@ void access_keep_keys(struct server *s, const struct keyring *ring)
 		         err_text(rc));
 }
 
+static void say(struct access *a, enum keeper_says what, const int fd[KEPT_KINDS])
+{
+	const struct levels levels = a->server.env.levels;
+	const struct keeper_word word = {.says = what,
+	                                 .server = a->server.config.id,
+	                                 .level = levels.cluster,
+	                                 .level_known = levels.known};
+
+	CHECK(keeper_say(a->kept.socket, word, fd) == 0);
+}
+
 static void on_word(uv_poll_t *poll, int status UNUSED, int events UNUSED)
 {
 	struct access *a = container_of(container_of(poll, struct access_kept, poll), struct access, kept);
@@ -130,17 +141,8 @@ static void on_word(uv_poll_t *poll, int status UNUSED, int events UNUSED)
 		server_stop_relayed(&a->server, word.says == KEEPER_STOP_NOW);
 	else if (word.says == KEEPER_REFUSES)
 		a->kept.word.flags |= KEEPER_REFUSED;
-}
-
-static void say(struct access *a, enum keeper_says what, const int fd[KEPT_KINDS])
-{
-	const struct levels levels = a->server.env.levels;
-	const struct keeper_word word = {.says = what,
-	                                 .server = a->server.config.id,
-	                                 .level = levels.cluster,
-	                                 .level_known = levels.known};
-
-	CHECK(keeper_say(a->kept.socket, word, fd) == 0);
+	else if (word.says == KEEPER_ASKS)
+		say(a, SERVER_ANSWERS, NULL);
 }
 
 void access_tell_ready(struct access *a)
@@ -160,6 +162,7 @@ void access_tell_ready(struct access *a)
 	CHECK(uv_poll_init(&a->server.loop, &k->poll, k->socket) == 0);
 	CHECK(uv_poll_start(&k->poll, UV_READABLE, on_word) == 0);
 	k->listens = true;
+	say(a, SERVER_ANSWERS, NULL);
 }
 
 void access_inherit(struct access *a)
@@ -235,7 +238,9 @@ void access_tell_standing(struct access *a, nsec_t now)
 
 void access_leave_keeper(struct access *a)
 {
-	if (a->kept.listens)
-		uv_close((uv_handle_t *)&a->kept.poll, NULL);
+	if (!a->kept.listens)
+		return;
+	say(a, SERVER_LEAVES, NULL);
+	uv_close((uv_handle_t *)&a->kept.poll, NULL);
 	a->kept.listens = false;
 }

@@ -36,6 +36,9 @@ enum keeper_says {
 	SERVER_IN_TOUCH,  /* its session is valid. One of these two follows SERVER_READY, and each change */
 	SERVER_CUT_OFF,
 	KEEPER_REFUSES,   /* a new program or configuration has failed the check */
+	SERVER_ANSWERS,   /* the first one announces that it answers KEEPER_ASKS, from its event loop */
+	KEEPER_ASKS,      /* only one is unanswered at a time */
+	SERVER_LEAVES,    /* it is ending, and answers no more */
 };
 
 #define KEEPER_EXIT_REMOUNT 3 /* the program is sound, but cannot go on with this mount */
@@ -46,6 +49,7 @@ enum keeper_flag {
 	KEEPER_REFUSED = 4, /* this is the previous program, because the new one has failed */
 	KEEPER_IN_TOUCH = 8, /* the last word of a server was SERVER_IN_TOUCH */
 	KEEPER_HOLDS_NBD = 16, /* it knows KEPT_NBD_IN and KEPT_NBD_OUT; that of 0.2.0 does not */
+	KEEPER_WATCHES = 32,   /* it replaces a server that hangs; that of 0.5.0 does not */
 };
 
 struct keeper_word {

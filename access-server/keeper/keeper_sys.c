@@ -5,6 +5,7 @@
  *                     cluster, which the previous one did
  *   none can start    programs wait, and the keeper tries on, until it is reloaded or stopped
  *   the server dies   the same program follows, with the configuration that it had
+ *   it hangs          it is killed (watchdog.h), and that counts as its death
  *   it faults twice   within 10 s: a new program gives way to the previous one. Otherwise the next server is
  *                     careful, and the one after that drops what the careful one was working on
  *   nothing helps     the keeper ends, and with it the connection
@@ -31,6 +32,7 @@
 #define STARTS_WITHIN (10 * NSEC_SEC) /* doubles with each failed start, ... */
 #define DOUBLINGS_MAX 3u              /* ... since the machine may only be overloaded */
 #define REACHES_WITHIN (10 * NSEC_SEC)
+#define HANGS_FORGOTTEN (3600 * NSEC_SEC) /* by a server that has answered for so long */
 #define SHORT_LIFE (2 * NSEC_SEC)
 #define SHORT_LIVES_MAX 8
 #define FAILED_STARTS_MAX 8u
@@ -225,7 +227,7 @@ static void start_server(struct keeper *k)
 
 	k->start_at = 0;
 	word.says = KEEPER_START;
-	word.flags |= KEEPER_HOLDS_NBD;
+	word.flags |= KEEPER_HOLDS_NBD | KEEPER_WATCHES;
 	if (k->replacing)
 		word.flags &= ~(unsigned)KEEPER_REFUSED;
 	child_start(k, &k->server, k->replacing ? &k->next : &k->good, word);
@@ -332,6 +334,15 @@ static void on_touch(struct keeper *k, bool in_touch)
 	}
 }
 
+static void on_answer(struct keeper *k)
+{
+	const nsec_t now = clock_boottime();
+
+	watchdog_answered(&k->server.watchdog, now);
+	if (now > k->server.since + HANGS_FORGOTTEN)
+		k->hangs = 0;
+}
+
 static void on_ready(struct keeper *k, const struct keeper_word *word, int fd[KEPT_KINDS])
 {
 	char name[32];
@@ -396,6 +407,10 @@ static void hear_server(struct keeper *k)
 			on_level(k, word.level);
 		} else if (word.says == SERVER_IN_TOUCH || word.says == SERVER_CUT_OFF) {
 			on_touch(k, word.says == SERVER_IN_TOUCH);
+		} else if (word.says == SERVER_ANSWERS) {
+			on_answer(k);
+		} else if (word.says == SERVER_LEAVES) {
+			k->server.watchdog = (struct watchdog){0};
 		}
 		kept_close(fd);
 	}
@@ -459,12 +474,35 @@ static nsec_t end_trial(struct keeper *k, nsec_t now)
 	return NSEC_NEVER;
 }
 
+/* The same. SIGKILL also ends a server that is stopped, and blames no request. */
+static nsec_t end_if_hung(struct keeper *k, nsec_t now)
+{
+	struct child *c = &k->server;
+
+	if (!c->pid || c->socket < 0)
+		return NSEC_NEVER;
+	switch (watchdog_tick(&c->watchdog, k->hangs, now)) {
+	case WATCHDOG_WAIT:
+		break;
+	case WATCHDOG_ASK: /* this fails only if the server is dying */
+		(void)!keeper_say(c->socket, (struct keeper_word){.says = KEEPER_ASKS}, NULL);
+		break;
+	case WATCHDOG_KILL:
+		c->late = c->watchdog.silent_ticks * WATCHDOG_TICK;
+		k->hangs++;
+		kill(c->pid, SIGKILL);
+		break;
+	}
+	return c->watchdog.due ? c->watchdog.due : NSEC_NEVER;
+}
+
 static void turn(struct keeper *k)
 {
 	const nsec_t now = clock_boottime();
 	const nsec_t late = MIN(end_if_late(k, &k->server, now), end_if_late(k, &k->check, now));
 	const nsec_t tried = end_trial(k, now);
-	const nsec_t due = MIN(MIN(late, tried), k->start_at ? k->start_at : NSEC_NEVER);
+	const nsec_t watched = end_if_hung(k, now);
+	const nsec_t due = MIN(MIN(MIN(late, tried), watched), k->start_at ? k->start_at : NSEC_NEVER);
 	struct pollfd p[] = {{.fd = k->signals, .events = POLLIN}, {.fd = k->server.socket, .events = POLLIN}};
 	struct signalfd_siginfo s;
 

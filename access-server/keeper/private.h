@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include "access-server/keeper/keeper.h"
+#include "access-server/keeper/watchdog.h"
 
 /* A SIGHUP that came by sigqueue(3) is answered in the same way. */
 #define RELOAD_ANSWER SIGUSR1
@@ -24,7 +25,8 @@ struct child {
 	int socket;  /* -1: it is closed */
 	nsec_t since;
 	bool ready, careful;
-	nsec_t late; /* the keeper has killed it, since it was not ready after so long; otherwise 0 */
+	nsec_t late; /* the keeper has killed it, since it was not ready or silent for so long; otherwise 0 */
+	struct watchdog watchdog;
 };
 
 struct keeper {
@@ -50,6 +52,7 @@ struct keeper {
 	unsigned stops;          /* signals that said so */
 	nsec_t start_at;         /* 0: no start is due */
 	unsigned failed_starts, short_lives;
+	unsigned hangs;          /* servers that were killed for their silence, and had not lived long */
 	nsec_t faulted_at;       /* the last crash that the server caused itself */
 	struct keeper_word word; /* for the next server */
 };

@@ -8,7 +8,8 @@
  *
  * One server that serves tells the side. But of several access servers each has its own session, and may lose
  * its guests' files alone, so all that run have to serve. One that is stopped, or is starting or stopping
- * without a session, has no files to lose, and a no would only stop the guests of the others. */
+ * without a session, has no files to lose, and a no would only stop the guests of the others. A machine's only
+ * access server counts later, when its keeper's replacement has not helped (trap H14). */
 #include "cli/commands/commands.h"
 #include "cli/rpc/call.h"
 
@@ -19,6 +20,7 @@
 #include "cli/host/system.h"
 
 #define ALL_WITHIN (80 * NSEC_MSEC)
+#define REPLACED_WITHIN (20 * NSEC_SEC) /* the keeper kills a hung server after 11 s */
 
 #define QUORATE_RESULT_FIELDS(X) X(FLAG, quorate) X(TEXT, why)
 SCHEMA(quorate_result, QUORATE_RESULT_FIELDS);
@@ -103,15 +105,23 @@ static void check_access(struct ctl *c, const char *name, nsec_t until, struct q
 	                                                 : "is fenced");
 }
 
-static void check_several_access(struct ctl *c, nsec_t until, struct quorate_result *result)
+static bool has_stayed_away(const struct ctl *c, const char *name)
+{
+	static struct config server;
+	const nsec_t served = load_server(c, name, &server) ? serving_until(server.directory) : 0;
+
+	return served > 0 && clock_boottime() > served + REPLACED_WITHIN;
+}
+
+static void check_all_access(struct ctl *c, nsec_t until, struct quorate_result *result)
 {
 	const struct config_here *all = c->config->here;
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < c->config->servers; i++)
 		n += all[i].kind == SERVER_ACCESS;
-	for (unsigned i = 0; n > 1 && i < c->config->servers; i++)
-		if (all[i].kind == SERVER_ACCESS)
+	for (unsigned i = 0; i < c->config->servers; i++)
+		if (all[i].kind == SERVER_ACCESS && (n > 1 || has_stayed_away(c, all[i].name)))
 			check_access(c, all[i].name, until, result);
 }
 
@@ -129,7 +139,7 @@ static enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 	if (side == SIDE_REFUSED)
 		return CTL_FAILED;
 	if (result.quorate && !c->config->kind)
-		check_several_access(c, until, &result);
+		check_all_access(c, until, &result);
 	if (c->json)
 		code = PRINT_JSON(quorate_result, &result);
 	else
@@ -142,7 +152,8 @@ static const char quorate_help[] =
 	"Says within 100 ms whether this machine's side serves, for corosync, keepalived or Pacemaker. It\n"
 	"asks only this machine's core and access servers. Exit code 0: it serves; 1: it does not, or none\n"
 	"of them answers; 2: the configuration has none, or the command lacks a certificate.\n"
-	"Of several access servers, each one that has a session has to serve.\n";
+	"Of several access servers, each one that has a session has to serve. A single one causes a no\n"
+	"20 s after its session has expired.\n";
 
 const struct command command_quorate = {
 	.words = "quorate",

@@ -185,9 +185,13 @@ class Server:
         return log.rfind(" server.stop: ") > max(log.rfind(f" {self.kind}.up: "), log.rfind(" server.ended: "))
 
     def signal(self, sig):
-        """A keeper passes on what it can catch, and takes its server along if it is killed."""
+        """A keeper passes on what it can catch, and takes its server along if it is killed. It pauses with its server,
+        which it would otherwise replace as hung."""
         pid = self.process.pid if self.process is not None else self.main_pid()
         if sig in (signal.SIGSTOP, signal.SIGCONT, signal.SIGABRT):
+            if pid and self.kind == "access" and sig != signal.SIGABRT:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, sig)
             pid = self.pid() or pid
         elif sig == signal.SIGKILL and self.kind == "access":
             self.dying += (self.pid(),)

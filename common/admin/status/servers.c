@@ -25,6 +25,8 @@ static void judge_keeper(struct cluster_status *status, const struct status_serv
 
 	if (s->keeper.runs_previous)
 		PROBLEM_ADD(status, ACCESS_FELL_BACK, .server = s->id);
+	if (s->keeper.is_old)
+		PROBLEM_ADD(status, KEEPER_OLD, .server = s->id);
 	if (s->keeper.crashes > 0 && minutes < EVENT_SHOWN_MINUTES)
 		PROBLEM_ADD(status, ACCESS_CRASHED, .server = s->id, .n = minutes, .count = s->keeper.crashes);
 }

@@ -175,6 +175,10 @@
 	  "{server} runs its previous program and configuration, because the new ones have failed", \
 	  "see its log", \
 	  .asked = true) \
+	X(KEEPER_OLD, "keeper-old", NOTICE, NOTHING, \
+	  "the keeper of {server} is too old to replace that server if it hangs", \
+	  "run systemctl restart distcloud@access on its machine, which guests outlive", \
+	  .asked = true) \
 	X(BUFFER_DAMAGED, "buffer-damaged", WARNING, NOTHING, \
 	  "written data of {name} has changed in the memory of {server} {n} min ago, and was not " \
 	  "stored (times so far: {count})", \

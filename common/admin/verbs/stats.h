@@ -32,7 +32,8 @@ SCHEMA(stats_session, STATS_SESSION_FIELDS);
 SCHEMA(stats_vote, STATS_VOTE_FIELDS);
 
 #define STATS_KEEPER_FIELDS(X) \
-	X(NUMBER, restarts) X(NUMBER, crashes) X(NUMBER, crashed_ms_ago, OPTIONAL) X(FLAG, runs_previous)
+	X(NUMBER, restarts) X(NUMBER, crashes) X(NUMBER, crashed_ms_ago, OPTIONAL) X(FLAG, runs_previous) \
+	X(FLAG, is_old, JSON_KEY("old"), OPTIONAL, DOC("it would not replace a server that hangs"))
 SCHEMA(stats_keeper, STATS_KEEPER_FIELDS);
 
 #define STATS_MOUNT_FIELDS(X) \

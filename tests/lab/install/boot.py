@@ -125,9 +125,9 @@ outlives systemctl reload $access
 for step in kill_server broken_restart broken_reload repaired_reload; do outlives $step; done
 exec 7>&-
 systemctl stop distcloud@core3
-kill -STOP $(serving)
+systemctl kill --signal=STOP $access
 timeout 120 systemctl start distcloud@core3 && say "a sandbox is made beside a mount that hangs"
-kill -CONT $(serving)
+systemctl kill --signal=CONT $access
 systemctl stop $access
 findmnt /datastore >/dev/null || { systemctl start $access && cmp /datastore/kept /var/lib/kept && say "a stop unmounts"; }
 """

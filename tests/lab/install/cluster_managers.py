@@ -199,7 +199,7 @@ class Rooms:
 
     def pause_stops_no_guest(self):
         """A stop removes the guest's file, and the mark in it."""
-        self.nara.run(f"echo mark >>{GUEST_STATE}; servers=$(pgrep '^distcloud-(core|acce)'); kill -STOP $servers; "
+        self.nara.run(f"echo mark >>{GUEST_STATE}; servers=$(pgrep '^distcloud-(core|acce|keep)'); kill -STOP $servers; "
                       "while distcloud quorate; do :; done; sleep 1.5; kill -CONT $servers")
         time.sleep(10)      # twice the delay
         expect(holds(self.nara, f"grep mark {GUEST_STATE}"), "a short pause has stopped the guest")

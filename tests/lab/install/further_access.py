@@ -7,7 +7,8 @@ from lab.install.cities import expect
 from cluster import wait_for
 
 WEB = "vm/web"
-SERVER = "$(pgrep -P $(pgrep -of '[-]-name access2$') -x distcloud-acces)"     # the child of its keeper
+KEEPER = "$(pgrep -of '[-]-name access2$')"
+SERVER = f"$(pgrep -P {KEEPER} -x distcloud-acces)"
 
 
 def checks(host, code):
@@ -49,10 +50,10 @@ def splits(reader, first, second):
 
 def one_hangs(host):
     host.soon_says("distcloud quorate", "yes: this machine's side serves\n")
-    host.run(f"kill -STOP {SERVER}")
+    host.run(f"kill -STOP {KEEPER} {SERVER}")
     host.soon_says("distcloud quorate", "no: ", "access server 10019 (distcloud@access2) does not answer", well=NO)
     host.says("distcloud --timeout 1s wait", "access server 10019", well=NO)
-    host.run(f"kill -CONT {SERVER}")
+    host.run(f"kill -CONT {KEEPER} {SERVER}")
     host.soon_says("distcloud quorate", "yes: this machine's side serves\n")
 
 
