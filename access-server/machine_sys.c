@@ -11,6 +11,7 @@
 #include "common/base/text.h"
 
 #define LOOK_EVERY_SECONDS 10
+#define GUEST_RISK_FILE "/run/distcloud-pacemaker/risk" /* written by cli/pacemaker/watch.py */
 
 struct guests {
 	unsigned n;
@@ -124,6 +125,14 @@ bool machine_guest_of(uint64_t pid, char *name, size_t size)
 			snprintf(name, size, "%s", known.name[i]);
 	pthread_mutex_unlock(&lock);
 	return found;
+}
+
+void machine_guest_risk(char out[REPORT_WHY_BYTES])
+{
+	char text[2 * REPORT_WHY_BYTES];
+
+	read_file(GUEST_RISK_FILE, text, sizeof(text));
+	text_escape(out, REPORT_WHY_BYTES, text);
 }
 
 static uint64_t kib_after(const char *text, const char *key)

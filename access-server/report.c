@@ -31,6 +31,8 @@ void access_report(struct server *s, struct server_report *r)
 		r->details.saturation = saturation_report(&s->loop_stats.saturation);
 		r->details.groups = vol_written_groups(a->volume, r->details.group, REPORT_GROUPS_MAX);
 	}
+	if (s->env.levels.cluster >= LEVEL_GUEST_RISKS)
+		machine_guest_risk(r->details.guest_risk);
 	FOR_EACH_FRONT(a, f, report_server)
 		f->row->report_server(f->self, r);
 }

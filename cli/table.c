@@ -43,6 +43,10 @@
 	ROW(ha_corosync_conf, TASK_HA) \
 	ROW(ha_protect, TASK_HA) \
 	ROW(ha_unprotect, TASK_HA) \
+	ROW(ha_status, TASK_HA) \
+	ROW(ha_migrate, TASK_HA) \
+	ROW(ha_stop, TASK_HA) \
+	ROW(ha_start, TASK_HA) \
 	ROW(site_list, TASK_DAILY) \
 	ROW(site_add, TASK_SERVERS) \
 	ROW(site_formatted, TASK_SERVERS) \

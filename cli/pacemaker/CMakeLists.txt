@@ -3,7 +3,8 @@ set(shared ${CMAKE_INSTALL_DATADIR}/distcloud/pacemaker)
 install(PROGRAMS fence_distcloud DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(PROGRAMS distcloud-guest DESTINATION lib/ocf/resource.d/distcloud)
 install(PROGRAMS distcloud-ha DESTINATION ${shared})
-install(FILES attribute.sh cib.py definition.py DESTINATION ${shared})
+install(FILES attribute.sh assessment.py cib.py crm.py definition.py migration.py probe.py programs.py votes.py watch.py
+	DESTINATION ${shared})
 install(FILES fence_distcloud.8 distcloud-guest.8 distcloud-ha.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 
 # `distcloud ha` looks for it beside itself.

@@ -7,6 +7,9 @@ has_given_up() {
 	systemctl --quiet is-failed corosync || [ "$(systemctl show --value -p ExecMainStatus pacemaker)" = 100 ]
 }
 
+# The check of `distcloud ha status` must not delay the attribute.
+while sleep 60; do distcloud-ha watch; done &
+
 noes=0
 while sleep 1; do
 	distcloud quorate >/dev/null

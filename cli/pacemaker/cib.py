@@ -3,8 +3,9 @@
 from xml.etree.ElementTree import Element, SubElement
 
 FENCE_AGENT, GUEST_AGENT = "fence_distcloud", "distcloud-guest"
+GUEST_AGENT_PATH = f"/usr/lib/ocf/resource.d/distcloud/{GUEST_AGENT}"
 FENCE_DEVICE = "distcloud-fencing"
-START_SECONDS = 120
+START_SECONDS = STOP_SECONDS = 120
 PROPERTIES = {
     "stonith-enabled": "true",
     "stonith-action": "off",
@@ -17,6 +18,8 @@ PROPERTIES = {
     "start-failure-is-fatal": "false",
     # One busy hypervisor would otherwise make all guests start one after the other.
     "load-threshold": "0%",
+    # A host's migrations share its link, and would time out together.
+    "migration-limit": "2",
     # A guest outlives the end of its protection.
     "stop-orphan-resources": "false",
 }
@@ -54,7 +57,7 @@ def additions(guest: str, definition: str, takeover_seconds: int) -> Element:
                   {"failure-timeout": "60s"}, {"monitor": 20})
     add_primitive(resources, {"id": resource_id(guest), "class": "ocf", "provider": "distcloud", "type": GUEST_AGENT},
                   {"guest": guest, "definition": definition}, GUEST_META,
-                  {"start": START_SECONDS + takeover_seconds, "stop": 120, "monitor": 60, "migrate_to": 1200,
+                  {"start": START_SECONDS + takeover_seconds, "stop": STOP_SECONDS, "monitor": 60, "migrate_to": 1200,
                    "migrate_from": 60})
     location = SubElement(SubElement(configuration, "constraints"), "rsc_location",
                           id=f"{resource_id(guest)}-needs-distcloud", rsc=resource_id(guest))
@@ -72,6 +75,16 @@ def definition_of(cib: Element, guest: str) -> str | None:
     """None if the guest is not protected."""
     pair = cib.find(f".//primitive[@id='{resource_id(guest)}'][@type='{GUEST_AGENT}']//nvpair[@name='definition']")
     return None if pair is None else pair.get("value")
+
+
+def definitions(cib: Element) -> dict[str, str]:
+    """The path for each protected guest."""
+    guests = (pair.attrib["value"] for pair in cib.iterfind(f".//primitive[@type='{GUEST_AGENT}']//nvpair[@name='guest']"))
+    return {guest: path for guest in guests if (path := definition_of(cib, guest))}
+
+
+def preference(guest: str, host: str, score: str) -> Element:
+    return Element("rsc_location", id=f"{resource_id(guest)}-migrates", rsc=resource_id(guest), node=host, score=score)
 
 
 def foreign_resources(cib: Element) -> list[str]:

@@ -1,7 +1,9 @@
 /* ha corosync-conf: corosync's configuration for the hypervisors. Nodes have their machines' names, by which
  * the fence agent asks. Each site has the same sum of votes, so that corosync outlives the same losses as the
- * datastore, also that of the site with most hosts (trap H10). */
+ * datastore, also that of the site with most hosts (trap H10). Two equal halves also get a QDevice, on the
+ * machine whose vote decides for the datastore too. */
 #include "cli/commands/commands.h"
+#include "cli/host/system.h"
 #include "cli/rpc/machines.h"
 
 #include <stdio.h>
@@ -15,7 +17,9 @@
 	X(TEXT, name) X(TEXT, site) X(TEXT, address) X(ID, id, DOC("that of its first access server")) \
 	X(NUMBER, votes)
 SCHEMA(corosync_node, COROSYNC_NODE_FIELDS);
-#define COROSYNC_CONF_FIELDS(X) X(LIST(corosync_node), nodes) X(TEXT, text, DOC("the whole file"))
+#define COROSYNC_CONF_FIELDS(X) \
+	X(LIST(corosync_node), nodes) X(TEXT, text, DOC("the whole file")) \
+	X(TEXT, qdevice, OPTIONAL, DOC("the address of the machine that has to run corosync-qnetd"))
 SCHEMA(corosync_conf, COROSYNC_CONF_FIELDS);
 
 /* By default each further node would add 650 ms to the token's timeout, and over twice that to a failover. */
@@ -33,9 +37,23 @@ static const char settings[] =
 	"    to_syslog: yes\n"
 	"}\n"
 	"quorum {\n"
-	"    provider: corosync_votequorum\n"
-	"}\n"
-	"nodelist {\n";
+	"    provider: corosync_votequorum\n";
+
+/* The heuristics make the QDevice choose the half in which the datastore serves. */
+#define QDEVICE_SETTINGS \
+	"    device {\n" \
+	"        model: net\n" \
+	"        votes: 1\n" \
+	"        net {\n" \
+	"            host: %s\n" \
+	"            algorithm: ffsplit\n" \
+	"        }\n" \
+	"        heuristics {\n" \
+	"            mode: on\n" \
+	"            interval: 2000\n" \
+	"            exec_distcloud: %s\n" \
+	"        }\n" \
+	"    }\n"
 /* clang-format on */
 
 /* 0: it has none. */
@@ -101,7 +119,7 @@ static uint64_t nodes_in_site(const struct corosync_node_list *nodes, const stru
 }
 
 /* A site's sum is the least common multiple of the sites' sizes. */
-static bool give_votes(struct corosync_node_list *nodes)
+static bool give_votes(struct corosync_node_list *nodes, bool *needs_qdevice)
 {
 	uint64_t of_site = 1, total = 0;
 
@@ -115,12 +133,48 @@ static bool give_votes(struct corosync_node_list *nodes)
 		node->votes = of_site / nodes_in_site(nodes, node);
 		total += node->votes;
 	}
-	if (total != 2 * of_site && nodes->n > 2)
-		return true;
-	if (total != nodes->n) /* a QDevice expects one vote of each */
+	*needs_qdevice = total == 2 * of_site || nodes->n == 2;
+	if (*needs_qdevice && total != nodes->n) /* a QDevice expects one vote of each */
 		return fail("two sites need the same number of hypervisors: name as many in each");
-	ctl_warn("with two sites or two hypervisors, corosync needs a QDevice to outlive the loss of one: "
-	         "take the section quorum from how-to/cluster-manager.md");
+	return true;
+}
+
+/* A voter that is lost with neither half. Those are the two sites, or the two hosts of one site. */
+static const struct machine *find_witness(const struct cluster_status *status, const struct machine_list *all,
+                                          const struct corosync_node_list *nodes)
+{
+	const bool one_site = nodes_in_site(nodes, nodes->at[0]) == nodes->n;
+
+	FOR_EACH_IN(vote, &status->votes) {
+		const struct machine *machine = vote->vote ? machine_with(all, NULL, vote->id) : NULL;
+		bool apart = machine != NULL;
+
+		FOR_EACH_IN(node, nodes)
+			apart = apart && (one_site ? node->id != first_access_server(machine)
+			                           : strcmp(node->site, machine->site) != 0);
+		if (apart)
+			return machine;
+	}
+	return NULL;
+}
+
+static bool add_qdevice(struct corosync_conf *conf, const struct machine *witness)
+{
+	char quorate[PATH_MAX];
+
+	if (!witness) {
+		ctl_warn(
+			"with two sites or two hypervisors, corosync needs a QDevice to outlive the loss of "
+			"one, but no third place has a vote: add a witness, as "
+		         "how-to/set-up-two-rooms.md says");
+		return true;
+	}
+	if (ctl_program_path(quorate, sizeof(quorate), "quorate") < 0)
+		return fail("cannot find distcloud-quorate; it is installed beside distcloud");
+	FIELD_SET(conf, qdevice, arena_text(ctl_arena(), machine_address(witness)));
+	conf->text = arena_printf(ctl_arena(), "%s" QDEVICE_SETTINGS, conf->text, conf->qdevice, quorate);
+	ctl_warn("this file has a QDevice: %s has to run corosync-qnetd, as how-to/high-availability.md says",
+	         machine_label(witness));
 	return true;
 }
 
@@ -130,9 +184,13 @@ static enum ctl_exit run(struct ctl *c, const char *first UNUSED)
 	const struct certs_reply *certs = status ? ctl_get_certs(c) : NULL;
 	const struct machine_list all = machines_of(status, certs);
 	struct corosync_conf conf = {.text = settings};
+	bool needs_qdevice;
 
-	if (!certs || !choose_nodes(c, &all, &conf.nodes) || !give_votes(&conf.nodes))
+	if (!certs || !choose_nodes(c, &all, &conf.nodes) || !give_votes(&conf.nodes, &needs_qdevice))
 		return CTL_FAILED;
+	if (needs_qdevice && !add_qdevice(&conf, find_witness(status, &all, &conf.nodes)))
+		return CTL_FAILED;
+	conf.text = arena_printf(ctl_arena(), "%s}\nnodelist {\n", conf.text);
 	FOR_EACH_IN(node, &conf.nodes)
 		conf.text = arena_printf(ctl_arena(),
 		                         "%s    node {\n        name: %s\n        nodeid: %" PRIu32 "\n"
@@ -154,7 +212,8 @@ const struct command command_ha_corosync_conf = {
 	.summary = "print corosync.conf for the hypervisors",
 	.help = "usage: distcloud ha corosync-conf [NAME...]\n\n"
 		"Prints corosync.conf for these machines, or for all that have an access server. Each site\n"
-		"gets the same sum of votes. See how-to/high-availability.md.\n",
+		"gets the same sum of votes, and two sites get a QDevice on the witness.\n"
+		"See how-to/high-availability.md.\n",
 	.arguments_max = ARGUMENTS_ANY,
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.results = RESULT(corosync_conf),

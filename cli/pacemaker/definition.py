@@ -8,6 +8,8 @@ from xml.etree.ElementTree import Element
 
 NBD_EXPORT = re.compile(r"(?:ro:)?(?:raw|qcow2):(/.*)")
 NBD_SOCKET = re.compile(r".*/image-[0-9a-f]{24}")
+UNSHARED = "fuse.distcloud"     # libvirt does not know this type of mount as shared storage
+UNIT_SHIFTS = {"b": 0, "k": 10, "m": 20, "g": 30, "t": 40}
 UNFENCED = {
     "devices/hostdev": "a device of the host is passed through",
     "devices/interface[@type='hostdev']": "a network card of the host is passed through",
@@ -25,19 +27,24 @@ class Refusal(Exception):
     """Its text is for the administrator."""
 
 
-def mounts() -> dict[str, bool]:
-    """Each mount point, and whether it is a datastore's, as in common/config/mount_type.h."""
+def mounts() -> dict[str, str | None]:
+    """Each mount point, with its type if it is a datastore's, as in common/config/mount_type.h."""
     with open("/proc/self/mounts", errors="surrogateescape") as f:
         return {re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), point):
-                kind == "fuse.distcloud" or (kind == "fuse.glusterfs" and source.startswith("distcloud@"))
+                kind if kind == UNSHARED or (kind == "fuse.glusterfs" and source.startswith("distcloud@")) else None
                 for source, point, kind, *_ in map(str.split, f)}
 
 
-def is_on_datastore(path: str) -> bool:
-    points, path = mounts(), os.path.realpath(path)
-    while path not in points and path != "/":
-        path = os.path.dirname(path)
-    return points.get(path, False)
+def mount_type(path: str, follow_links: bool) -> str | None:
+    """None if it is not on a datastore. Links outside of one are always followed."""
+    points, place = mounts(), os.path.realpath(path) if follow_links else os.path.abspath(path)
+    while place not in points and place != os.path.dirname(place):
+        place = os.path.dirname(place)
+    return points.get(place) or (None if follow_links else mount_type(path, True))
+
+
+def is_on_datastore(path: str, follow_links: bool = True) -> bool:
+    return mount_type(path, follow_links) is not None
 
 
 def path_of(source: Element) -> str | None:
@@ -56,12 +63,12 @@ def sources(disk: Element) -> list[Element]:
     return [source for source in disk.iter("source") if source.attrib.keys() - {"index", "startupPolicy"}]
 
 
-def disk_objections(disk: Element) -> Iterator[str]:
+def disk_objections(disk: Element, follow_links: bool) -> Iterator[str]:
     name = "disk " + "".join(target.get("dev", "") for target in disk.findall("target"))
     for path in map(path_of, sources(disk)):
         if not path:
             yield f"{name} has the type '{disk.get('type')}': name a file on the mount, or use distcloud nbd xml"
-        elif not is_on_datastore(path):
+        elif not is_on_datastore(path, follow_links):
             yield f"{name}: {path} is not on a mount of the datastore (NFS does not count): move it there, or detach it"
     if disk.find("readonly") is not None or not sources(disk):
         return
@@ -72,6 +79,8 @@ def disk_objections(disk: Element) -> Iterator[str]:
 
 
 class Definition:
+    follows_links = True    # which looks at the images
+
     def __init__(self, text: str):
         try:
             self.text, self.root = text, ElementTree.fromstring(text)
@@ -91,15 +100,46 @@ class Definition:
 
     def objections(self) -> Iterator[str]:
         for disk in self.disks:
-            yield from disk_objections(disk)
+            yield from disk_objections(disk, self.follows_links)
         if not self.writable_images():
             yield "it has no writable disk, so no lock shows where it runs: give it one"
         for nvram in self.root.findall("os/nvram"):
             path = next(map(path_of, sources(nvram)), nvram.text)
-            if not path or not is_on_datastore(path):
+            if not path or not is_on_datastore(path, self.follows_links):
                 yield "its UEFI variables are not on the datastore: move the file of <nvram> beside its disks"
         yield from (f"{why}: remove that" for where, why in UNFENCED.items() if self.root.find(where) is not None)
+
+    def risks(self) -> Iterator[str]:
+        """Unlike objections, these prevent no start: 0.5.0 has protected such guests."""
+        stores = self.root.findall("os/varstore")
+        # libvirt 9.0 adds <nvram> only when the guest starts.
+        is_uefi = any(self.root.find(where) is not None for where in ("os[@firmware='efi']", "os/loader[@type='pflash']"))
+        is_settled = any(self.root.find(f"os/{where}") is not None
+                         for where in ("nvram", "varstore", "loader[@stateless='yes']", "loader[@type='rom']"))
+        if (is_uefi and not is_settled) or not all(is_on_datastore(store.get("path", "/"), self.follows_links) for store in stores):
+            yield "its UEFI variables would stay on one host: give <nvram> or <varstore> a path beside its disks"
+
+    def has_unshared_files(self) -> bool:
+        return any(mount_type(source.attrib["file"], self.follows_links) == UNSHARED for disk in self.disks
+                   if disk.find("readonly") is None for source in sources(disk)[:1] if "file" in source.attrib)
+
+    def memory_bytes(self) -> int:
+        """0 for huge pages, which a host does not count as free."""
+        memory = self.root.find("memory")
+        if memory is None or self.root.find("memoryBacking/hugepages") is not None:
+            return 0
+        return int(memory.text or 0) << UNIT_SHIFTS.get(memory.get("unit", "k")[:1].lower(), 0)
 
     def check(self, state: str = "") -> None:
         if objections := list(self.objections()):
             raise Refusal("\n  ".join([f"the datastore cannot fence {self.name}{state}:", *objections]))
+
+
+def load(guest: str, path: str) -> Definition:
+    with open(path) as f:
+        stat, definition = os.fstat(f.fileno()), Definition(f.read())
+    if stat.st_uid != 0 or stat.st_mode & 0o022:
+        raise Refusal(f"others than root can change {path}: check it, then run chown root and chmod 600 on it")
+    if definition.name != guest:
+        raise Refusal(f"{path} defines {definition.name}, and not {guest}: correct its <name>")
+    return definition

@@ -1,34 +1,19 @@
-/* ha protect and ha unprotect. Their work is on the XML of libvirt and Pacemaker, and distcloud-ha does it in
- * Python, which Pacemaker needs anyway. */
-#include "cli/commands/commands.h"
-#include "cli/host/system.h"
+/* ha protect and ha unprotect. */
+#include "cli/pacemaker/helper.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-#define NOT_FOUND 127 /* the exit code of env(1) */
+static const struct command_option option_force = {.name = "force"};
 
 #define GUEST_PROTECTION_FIELDS(X) X(TEXT, guest) X(FLAG, is_protected)
 SCHEMA(guest_protection, GUEST_PROTECTION_FIELDS);
 
 static enum ctl_exit set_protection(const struct ctl *c, const struct guest_protection *wanted)
 {
-	char program[PATH_MAX];
-	const char *const argv[] = {program, wanted->is_protected ? "protect" : "unprotect", wanted->guest,
-	                            NULL};
-	int code;
+	const char *json;
 
-	if (geteuid() != 0)
-		return fail_with(CTL_FAILED, "ha %s needs root", argv[1]);
-	if (ctl_program_path(program, sizeof(program), "ha") < 0 ||
-	    setenv("DISTCLOUD_CONFIG", c->config_path, 1))
-		return fail_with(CTL_FAILED, "cannot run distcloud-ha; it is installed beside distcloud");
-	code = services_run(argv);
-	if (code == NOT_FOUND)
-		return fail_with(CTL_FAILED,
-		                 "this needs Pacemaker and Python: see how-to/high-availability.md");
-	if (code != 0)
+	if (!ha_run_helper(c, wanted->is_protected ? "protect" : "unprotect", wanted->guest,
+	                   ctl_has(c, &option_force) ? "--force" : NULL, &json))
 		return CTL_FAILED;
 	if (c->json)
 		return PRINT_JSON(guest_protection, wanted);
@@ -53,13 +38,15 @@ const struct command command_ha_protect = {
 	.effect = COMMAND_CHANGES,
 	.operands = "GUEST",
 	.summary = "have Pacemaker restart a libvirt guest if its host is lost",
-	.help = "usage: distcloud ha protect GUEST\n\n"
+	.help = "usage: distcloud ha protect [--force] GUEST\n\n"
 		"Hands a libvirt guest of this host to Pacemaker, and sets up fencing. A running guest goes\n"
 		"on, and one that is off is started. Its definition moves from libvirt to the directory of\n"
 		"its first disk. A guest that the datastore cannot fence is refused, with the reasons.\n"
+		"So is a new guest for which distcloud ha status finds a lasting problem, without --force.\n"
 		"See how-to/high-availability.md.\n",
 	.arguments_min = 1,
 	.arguments_max = 1,
+	.options = OPTIONS(&option_force),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.results = RESULT(guest_protection),
 	.run = run_protect,

@@ -109,7 +109,8 @@ static void code_comparisons(struct coder *c, struct report_comparisons *k)
 static void code_optional(struct coder *c, struct server_report *r)
 {
 	struct report_details *d = &r->details;
-	const bool has_comparisons = d->comparisons.uncompared || d->comparisons.n_diverged || d->machine[0];
+	const bool has_machine = d->machine[0] || d->guest_risk[0];
+	const bool has_comparisons = d->comparisons.uncompared || d->comparisons.n_diverged || has_machine;
 	const bool has_load = d->saturation.percent || d->groups || has_comparisons;
 	const bool has_disk = r->figures.disk || d->failed_disk[0] || has_load;
 
@@ -133,9 +134,12 @@ static void code_optional(struct coder *c, struct server_report *r)
 	if (c->writes ? !has_comparisons : c->in.left == 0)
 		return;
 	code_comparisons(c, &d->comparisons);
-	if (c->writes ? !d->machine[0] : c->in.left == 0)
+	if (c->writes ? !has_machine : c->in.left == 0)
 		return;
 	CODE_TEXT(c, d->machine);
+	if (c->writes ? !d->guest_risk[0] : c->in.left == 0)
+		return;
+	CODE_TEXT(c, d->guest_risk);
 }
 
 void code_server_report(struct coder *c, struct server_report *r)

@@ -169,6 +169,7 @@ struct report_details {
 	bool stopped_well;             /* access: its last run ended with all data written; sent only if true */
 	/* core: it ends, since the disk under this directory has failed, or this file is its damaged index */
 	char failed_disk[REPORT_PATH_BYTES];
+	char guest_risk[REPORT_WHY_BYTES]; /* access: machine_guest_risk(); from LEVEL_GUEST_RISKS on */
 	struct report_keys keys;
 	struct report_damage damage;
 	struct report_nbd nbd;

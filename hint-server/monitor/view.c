@@ -185,6 +185,17 @@ static void warn_of_disk(const struct monitor *m, struct cluster_status *status,
 	warn_of_server(m, status, (struct problem){PROBLEM_DISK_SLOW, .detail = times}, s->shown.id);
 }
 
+/* Several hosts may have checked the same Pacemaker cluster. */
+static void warn_of_guests(const struct monitor *m, struct cluster_status *status)
+{
+	FOR_EACH_MEMBER(m, s) {
+		if (!member_heard(m, s) || !s->details.guest_risk[0])
+			continue;
+		PROBLEM_ADD(status, GUESTS_AT_RISK, .detail = s->details.guest_risk);
+		return;
+	}
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	LOCAL_ARENA(arena);
@@ -197,6 +208,7 @@ static void add_warnings(const struct monitor *m, struct view *v)
 		warn_of_nbd(m, status, s);
 		warn_of_disk(m, status, s);
 	}
+	warn_of_guests(m, status);
 	warn_of_backups(m, v, status, true);
 	warn_of_backups(m, v, status, false);
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {

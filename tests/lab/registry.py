@@ -760,6 +760,13 @@ TESTS = [
             soak("pacemaker", "Pacemaker restarts the libvirt guests of a lost site, and none after smaller faults",
                  alone=True),
             needs="loop tun qemu-system-x86_64", lock="package"),
+    *script("pacemaker/checks.py",
+            soak("pacemaker-checks", "each condition of ha status is broken and named; what ha protect refuses"),
+            needs="loop tun qemu-system-x86_64", lock="package"),
+    *script("pacemaker/two_rooms.py",
+            soak("pacemaker-two-rooms", "two rooms with a QDevice: power cuts, also during ha migrate, a cut link and reboots",
+                 alone=True),
+            needs="loop tun qemu-system-x86_64", lock="package"),
     *script("nbd/nbd_libvirt.py",
             soak("nbd-libvirt",
                  "a guest on NBD under a recent libvirt is started twice, migrates, and outlives 100 kills of its access "

@@ -179,6 +179,10 @@
 	  "the keeper of {server} is too old to replace that server if it hangs", \
 	  "run systemctl restart distcloud@access on its machine, which guests outlive", \
 	  .asked = true) \
+	X(GUESTS_AT_RISK, "guests-at-risk", WARNING, NOTHING, \
+	  "protected guests may not fail over: {detail}", \
+	  "run distcloud ha status on a hypervisor, which names each cause and its remedy", \
+	  .seen_by = SEEN_BY_ACCESS) \
 	X(BUFFER_DAMAGED, "buffer-damaged", WARNING, NOTHING, \
 	  "written data of {name} has changed in the memory of {server} {n} min ago, and was not " \
 	  "stored (times so far: {count})", \

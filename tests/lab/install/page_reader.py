@@ -15,7 +15,7 @@ from cluster import Failure, wait_for
 
 QUESTION = "Go on? [y/N] "
 # These change nothing, so a reader repeats them until they say what the page shows. Their exit code is a verdict.
-LOOKS = re.compile(r"crm_mon|distcloud (status|why|image list|disk list|rebalance status|(server|machine) ok-to-stop)\b")
+LOOKS = re.compile(r"crm_mon|distcloud (status|ha status|why|image list|disk list|rebalance status|(server|machine) ok-to-stop)\b")
 IMAGES = "/datastore/images"
 
 

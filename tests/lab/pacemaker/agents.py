@@ -42,7 +42,9 @@ def votes(host):
     for names, wanted, qdevice in (("", "st1=1 st2=2 st3=2 st4=1", False), ("st1 st2 st3", "st1=1 st2=1 st3=1", False),
                                    ("st1 st2", "st1=1 st2=1", True)):
         said = host.run(f"distcloud ha corosync-conf {names}")
-        expect(of(said) == wanted and ("QDevice" in said) == qdevice, f"the votes are not {wanted}:\n{said}")
+        expect(of(said) == wanted and ("model: net" in said) == qdevice, f"the votes are not {wanted}:\n{said}")
+    host.says("distcloud ha corosync-conf st1 st2", "st3 has to run corosync-qnetd", f"host: {list(SITES.values())[2]}\n",
+              "exec_distcloud: /usr/local/sbin/distcloud-quorate\n")
     for names, why in (("st1 st9", "no machine is called st9"), ("st1 st1", "named twice"), ("st1", "needs 2 to 32"),
                        ("st1 st2 st4", "as many in each")):
         host.says(f"distcloud ha corosync-conf {names}", why, well=(2,))
@@ -65,6 +67,8 @@ def refusals(host):
     host.says("distcloud ha protect 'a b'", "virsh domrename", well=(2,))
     host.says("distcloud ha protect distcloud-fencing", "the name of the fence device", well=(2,))
     host.says("distcloud ha protect web", "high-availability.md", well=(2,))
+    host.says("distcloud ha status", "failover: at risk", "high-availability.md", well=(1,))
+    host.says("distcloud ha migrate web --from st1", "either a guest or --from", well=(64,))
 
 
 def hidden_files(host):

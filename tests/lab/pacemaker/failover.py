@@ -142,9 +142,10 @@ def administration(ha):
         ha.reader.follow("Shut")
         expect(not ha.web.hosts() and "shut down" in ha.web.console(), "the guest was not shut down in order")
         ha.first.run("mv /datastore/vm/web/web.xml /datastore/vm/web/away")
-        ha.reader.follow("Start")
+        ha.first.run("crm_resource --resource web --meta --delete-parameter target-role")
         ha.first.soon_says("crm_mon -1f", "No such file")
         ha.first.run("mv /datastore/vm/web/away /datastore/vm/web/web.xml")
+        ha.reader.follow("Start")
     ha.move_to(ha.first)
     with ha.restarts("the protection ends, is refused, and begins again"):
         for verb in ("protect", "unprotect"):
@@ -177,6 +178,7 @@ def test(sites):
     for name in sys.argv[3:] or EVENTS:
         EVENTS[name](ha)
     if not sys.argv[3:]:
+        ha.reader.page.take("Or in two rooms")  # two_rooms.py follows that
         ha.reader.page.check_all_taken()
 
 

@@ -1,14 +1,16 @@
 """Two booted guests, one on the mount and one by NBD, which docs/how-to/high-availability.md protects."""
 
 import contextlib
+import json
 import pathlib
 import re
 import time
 
 from lab.install.cities import expect
 from lab.install.page_reader import Reader
+from lab.pacemaker.hypervisors import NOT_LIVE
 import guest_image
-from cluster import wait_for
+from cluster import Failure, wait_for
 
 SECONDS = 300
 # It appends a number to a file each second, and says so once that is synced. The power button ends it.
@@ -25,6 +27,30 @@ DOMAIN = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>160</memor
 <devices>{disk}<controller type='usb' model='none'/><memballoon model='none'/>
 <serial type='file'><source path='/var/log/libvirt/{name}.console' append='on'/></serial></devices></domain>"""
 DISK = "<disk type='file'><driver name='qemu' type='raw'/><source file='{}'/><target dev='vda' bus='virtio'/></disk>"
+
+
+@contextlib.contextmanager
+def broken(host, fault, repair):
+    host.run(fault)
+    yield
+    host.run(repair)
+
+
+def named(host, code, words, lasting=True, guests=("web", "db")):
+    """Waits until `ha status` has this problem, which puts just these guests at risk."""
+    said = [""]
+
+    def is_named():
+        said[0] = host.run("distcloud --json ha status && echo 0 || echo $?")
+        text, _, exit_code = said[0].strip().rpartition("\n")
+        status = json.loads(text)
+        expect(exit_code == str(int(status["at_risk"])) and (status["at_risk"] or not any(g["at_risk"] for g in status["guests"])), said[0])
+        return any(p["code"] == code and words in p["text"] and p["lasting"] == lasting and set(p["guests"]) == set(guests)
+                   for p in status["problems"])
+    try:
+        wait_for(f"ha status to name {code} with '{words}'", is_named, 60, 1)
+    except Failure as e:
+        raise Failure(f"{e}:\n{said[0]}") from None
 
 
 class Guest:
@@ -85,18 +111,20 @@ class Protected:
         self.first = sites.hosts[0]
         self.web, self.db = self.guests = [Guest(sites, "web"), Guest(sites, "db")]
 
-    def set_up(self):
+    def set_up(self, section="1."):
         guest_image.make_image(self.sites.kernel, f"{self.first.root}/root/guest.raw", 48, INIT,
                                [*guest_image.MODULES, "button", "evdev"])
         for guest in self.guests:
             guest.create(self.first, by_nbd=guest is self.db)
-        self.reader.follow("1.")
+        self.reader.follow(section, "2.")
         for guest in self.guests:
             guest.goes_on()
         self.settle()
+        self.first.run(NOT_LIVE)
         with self.restarts("the guests are protected"):
-            self.reader.follow("2.")
+            self.reader.follow("3.")
             self.first.run("distcloud ha protect db")
+            self.reader.follow("4.")
 
     def settle(self):
         def is_whole():
@@ -133,18 +161,18 @@ class Protected:
             self.move_to(self.web.host())
         return self.web.host()
 
-    def fail_over(self, lost, began):
+    def fail_over(self, lost, began, guests=None):
         """The seconds until each guest is started on another host."""
-        took = {}
+        took, guests = {}, guests or self.guests
 
         def all_started():
-            for guest in self.guests:
+            for guest in guests:
                 if any(guest.is_started_on(host) for host in self.sites.alive() if host not in lost):
                     took.setdefault(guest.name, round(time.monotonic() - began, 1))
-            return len(took) == len(self.guests)
+            return len(took) == len(guests)
         wait_for("the guests to be started elsewhere", all_started, SECONDS, 0.1)
         print(f"    started after {took} s", flush=True)
-        for guest in self.guests:
+        for guest in guests:
             guest.goes_on()
         return took
 

@@ -19,19 +19,27 @@ NETWORKS = {"osaka": "192.0.2", "kanazawa": "198.51.100", "hiroshima": "203.0.11
 SITE_OF = {"hv1": "osaka", "hv2": "kanazawa", "hv3": "hiroshima", "hv4": "osaka"}
 ADDRESSES = {name: f"{NETWORKS[site]}.1{name[-1]}" for name, site in SITE_OF.items()}
 LINKS = list(itertools.combinations(NETWORKS, 2))
-# What a container cannot do. For the lack of --live, see move() in lab/vm/libvirt_guest.py.
+# For the lack of --live, see move() in lab/vm/libvirt_guest.py.
+NOT_LIVE = "crm_attribute --type rsc_defaults --name migrate_options --update=--abort-on-error"
+# What a container cannot do.
 SETTINGS = {
     "/etc/libvirt/qemu.conf": 'cgroup_controllers = [ ]\nnamespaces = [ ]\nsecurity_driver = "none"\nmax_core = 0\n',
-    "/etc/default/pacemaker": "OCF_RESKEY_migrate_options=--abort-on-error\n",
-    "/etc/hosts": "127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in ADDRESSES.items()),
-    "/root/.ssh/config": "StrictHostKeyChecking accept-new\nLogLevel error\nIdentityFile /root/.ssh/lab\n",
+    "/root/.ssh/config": "StrictHostKeyChecking accept-new\nLogLevel error\nIdentityFile /root/.ssh/lab\n"
+                         "KexAlgorithms curve25519-sha256\n",
+    "/etc/ssh/sshd_config.d/lab.conf": "UsePAM no\n",    # both make logins cheaper, of which ha status has many
 }
 # As distcloud-ha(8) says for `make install`.
 AGENT_LINKS = ("ln -s /usr/local/sbin/fence_distcloud /usr/sbin/; "
                "ln -s /usr/local/lib/ocf/resource.d/distcloud /usr/lib/ocf/resource.d/")
 
 
+def hosts_file(addresses):
+    return "127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in addresses.items())
+
+
 class Hypervisors(world.Cities):
+    site_of, addresses = SITE_OF, ADDRESSES
+
     def prepare(self):
         """With this machine's network: apt needs it."""
         os.environ["PATH"] += ":/sbin:/usr/sbin"
@@ -61,7 +69,7 @@ class Hypervisors(world.Cities):
                 self.wan.set("-".join(link), direction, delay=ROUND_TRIP / 2, loss=share)
 
     def connect(self, host, address):
-        host.site, host.address = SITE_OF[host.name], address
+        host.site, host.address = self.site_of[host.name], address
         netns.batch([f"netns add {host.name}"])
         netns.batch([f"link add name {host.name} type veth peer name eth0 netns {host.name}",
                      f"link set dev {host.name} master lan up"], host.site)
@@ -76,18 +84,22 @@ class Hypervisors(world.Cities):
     def start(self):
         key = f"{self.directory}/lab"
         run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key])
-        for name, address in ADDRESSES.items():
+        for name, address in self.addresses.items():
             host = Container(self, name, address, self.system)
             self.install(host)
             for path, text in SETTINGS.items():
                 host.write(path, text)
+            host.write("/etc/hosts", hosts_file(self.addresses))
+            host.run("systemctl restart ssh")
             shutil.copy(key, f"{host.root}/root/.ssh")
             shutil.copy(f"{key}.pub", f"{host.root}/root/.ssh/authorized_keys")
-            verb = "bootstrap" if host is self.hosts[0] else f"join {self.hosts[0].invite()}"
-            host.run(f"distcloud {verb} --site {host.site} --libvirt --nbd libvirt-qemu; "
-                     "install -D $(command -v distcloud-libvirt-hook) /etc/libvirt/hooks/qemu.d/distcloud; "
-                     "systemctl restart libvirtd", seconds=300)
+            self.join(host, "bootstrap" if host is self.hosts[0] else f"join {self.hosts[0].invite()}")
         self.healthy()
+
+    def join(self, host, verb):
+        host.run(f"distcloud {verb} --site {host.site} --libvirt --nbd libvirt-qemu; "
+                 "install -D $(command -v distcloud-libvirt-hook) /etc/libvirt/hooks/qemu.d/distcloud; "
+                 "systemctl restart libvirtd", seconds=300)
 
     def healthy(self):
         self.hosts[0].healthy(len(self.hosts[0].json("status")["servers"]))
@@ -124,6 +136,19 @@ class PackagedHypervisors(Hypervisors):
     def install(self, host):
         host.unpack(*os.path.split(self.package), "/root")
         host.run(f"dpkg -i {os.path.basename(self.package)}")
+
+
+class TwoRooms(Hypervisors):
+    """Two hypervisors in each of two sites, and a witness in the third."""
+    site_of = {"hv1": "osaka", "hv2": "kanazawa", "witness": "hiroshima", "hv3": "kanazawa", "hv4": "osaka"}
+    addresses = {name: f"{NETWORKS[site]}.1{n}" for n, (name, site) in enumerate(site_of.items())}
+
+    def join(self, host, verb):
+        if host.name != "witness":
+            return super().join(host, verb)
+        # As if only corosync-qnetd had been installed.
+        host.run("systemctl disable --now pacemaker corosync; systemctl enable --now corosync-qnetd; "
+                 f"distcloud {verb} --witness --site {host.site}", seconds=300)
 
 
 def main(test, kind=Hypervisors):
