@@ -342,6 +342,14 @@ void lag_note_blank(struct file *f, server_id_t server)
 	file_report(f, OUTCOME_BLANK);
 }
 
+/* Only the holder of the exclusive lease can resync. A background repair would give that up for this very
+ * reader, each time before it has done anything (trap A8). */
+void lag_note_stuck(struct file *f)
+{
+	if (f->lease.mode == LEASE_SHARED && !file_is_snapshot(f))
+		file_report(f, OUTCOME_ACQUIRE);
+}
+
 /* A recall waits for the block's records, and they may need this replica. */
 static bool may_note_bad(struct file *f, uint64_t no)
 {

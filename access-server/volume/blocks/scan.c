@@ -226,6 +226,8 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	const struct msg_list_reply *r = &m->list_reply;
 
 	ss->unknown = r->status == STATUS_UNKNOWN;
+	if (ss->unknown && f->lease.mode == LEASE_SHARED && !lag_unsynced(f, ss->id))
+		lag_note_blank(f, ss->id);
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
 	if (r->status != STATUS_OK || lag_unsynced(f, ss->id))
 		return false;
@@ -267,6 +269,8 @@ static void on_timer(struct volume *v, struct vol_timer *t)
 	struct scan *s = container_of(t, struct scan, timer);
 
 	if (!enough(s, true)) {
+		if (s->f->lease.mode == LEASE_SHARED && scan_is_stuck(s))
+			lag_note_stuck(s->f);
 		timer_set(v, t, v->now + LOOK_EVERY);
 		return;
 	}

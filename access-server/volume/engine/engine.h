@@ -196,7 +196,7 @@ enum outcome {
 	OUTCOME_RECOVER_AGAIN = 1 << 6,   /* servers are back that the recovery had to do without */
 	OUTCOME_IN_SYNC = 1 << 7,         /* no replica is stale any more */
 	OUTCOME_CLIENT_AWAY = 1 << 8,     /* the owner of a lock is not heard of */
-	OUTCOME_ACQUIRE = 1 << 9,         /* background work needs the exclusive lease, */
+	OUTCOME_ACQUIRE = 1 << 9,         /* a repair or a move needs the exclusive lease, */
 	OUTCOME_RELEASE = 1 << 10,        /* ... or is done with it */
 	OUTCOME_DOWNGRADE = 1 << 11,      /* nobody writes the file: open handles keep a shared lease */
 	OUTCOME_DAMAGED = 1 << 12,        /* a record that cannot be spared has changed in memory */

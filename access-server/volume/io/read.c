@@ -658,6 +658,8 @@ static void on_piece_timer(struct volume *v, struct vol_timer *t)
 			return;
 		}
 		find_replicas(p);
+		if (p->replicas == 0 && !p->op->chunk)
+			lag_note_stuck(p->op->f);
 		p->tried = p->bad = 0;
 		for (unsigned i = 0; i < SLOTS; i++)
 			if (p->rpc[i])

@@ -98,7 +98,8 @@ static bool begin_file_step(struct client *cl, const struct step *s)
 	const struct history *h = &cl->c->hist;
 
 	if (file >= h->files || h->file[file].gone || (uint64_t)unit + units > hist_file_units(h, file) ||
-	    (s->kind <= STEP_READ && units == 0) || (s->kind == STEP_CLOSE && !cl->handle[file]))
+	    ((s->kind <= STEP_READ || s->kind == STEP_SEEK) && units == 0) ||
+	    (s->kind == STEP_CLOSE && !cl->handle[file]))
 		return false;
 	if (s->kind == STEP_CLOSE)
 		client_close(cl, file, next_step);
@@ -112,6 +113,8 @@ static bool begin_file_step(struct client *cl, const struct step *s)
 		client_punch(cl, file, unit, units, next_step);
 	else if (s->kind == STEP_READ)
 		client_read(cl, file, unit, units, next_step);
+	else if (s->kind == STEP_SEEK)
+		client_seek(cl, file, unit, units, next_step);
 	else if (s->kind == STEP_TRUNCATE)
 		client_truncate(cl, file, unit, next_step);
 	else if (s->kind == STEP_SYNC)

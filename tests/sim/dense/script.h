@@ -51,6 +51,7 @@
 	X(SYNC, "on host %u a program syncs file %u") \
 	X(STAT, "on host %u a program asks for the size of file %u") \
 	X(CLOSE, "on host %u a program closes file %u") \
+	X(SEEK, "on host %u, in file %u at unit %u, a program looks for data in %u units") \
 	X(SNAPSHOT, "on host %u a snapshot of file %u is taken") \
 	X(CLONE, "on host %u file %u is cloned") \
 	X(READ_SNAPSHOT, "on host %u a program reads snapshot %u") \
