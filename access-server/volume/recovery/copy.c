@@ -113,6 +113,7 @@ void copy_free(struct copy *c)
 		mem_free(c->stamps[k]);
 	}
 	iobuf_put(c->data);
+	mem_free(c->live_stamps);
 	mem_free(c->page);
 	mem_free(c->fits);
 	mem_free(c->slot);

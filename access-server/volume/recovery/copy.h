@@ -56,6 +56,7 @@ struct copy {
 	uint64_t *stamps[2];               /* of each page, if the file is stamped */
 	uint64_t step;                     /* the pin whose pages are being copied; 0: the live ones */
 	uint64_t live;                     /* with it: the epoch of the source's version */
+	uint64_t *live_stamps;             /* ... and the stamps of its pages */
 	uint64_t same_until;               /* ... and the last epoch that sees the same; 0: all do */
 	uint64_t replayed;                 /* the target has the history of the pins up to this epoch, */
 	uint64_t missed;                   /* ... except from this one on, which the source lacks; or 0 */
@@ -128,6 +129,7 @@ bool history_may_differ(const struct copy *c);  /* some pin is newer than the ta
 bool history_begins(struct copy *c);            /* true: a step comes before the source's live pages */
 uint64_t history_step_after(const struct copy *c);    /* the present one; 0: the live pages */
 void history_goes_on(struct copy *c, bool installed); /* the target has the state of the step */
+bool history_page_is_live(const struct copy *c, uint32_t p); /* what is being copied is the live page, too */
 void history_lacks(struct copy *c);             /* the source has not */
 /* Fills in what a stamped file needs. The caller frees m->stamps. */
 void history_install(const struct copy *c, struct msg_install *m);

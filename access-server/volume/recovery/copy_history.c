@@ -46,8 +46,15 @@ bool history_begins(struct copy *c)
 	c->live = c->at.epoch;
 	if (!step_next(c))
 		return false;
+	mem_free(c->live_stamps);
+	c->live_stamps = mem_dup(c->stamps[SOURCE], block_len(c->f, c->no) / PAGE_BYTES * sizeof(uint64_t));
 	copy_read_source(c);
 	return true;
+}
+
+bool history_page_is_live(const struct copy *c, uint32_t p)
+{
+	return !c->step || (c->stamps[SOURCE] && c->stamps[SOURCE][p] == c->live_stamps[p]);
 }
 
 uint64_t history_step_after(const struct copy *c)

@@ -23,8 +23,8 @@ static bool any(const struct copy *c, enum page_state state)
 
 void copy_note_lost(const struct copy *c)
 {
-	for (uint32_t p = c->first; c->bad && !c->step && p < c->first + c->pages; p++)
-		if (c->page[p] == PAGE_BAD || c->page[p] == PAGE_KEPT)
+	for (uint32_t p = c->first; c->bad && p < c->first + c->pages; p++)
+		if ((c->page[p] == PAGE_BAD || c->page[p] == PAGE_KEPT) && history_page_is_live(c, p))
 			unreadable_add(c->f, c->no, p);
 }
 
