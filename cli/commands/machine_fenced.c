@@ -45,29 +45,39 @@ static struct fenced_request access_servers(const struct cluster_status *status,
 }
 
 /* The server may be behind NAT, or cut off from the leader, but with a session it reaches some hint server.
+ * Each round tries only one, since a silent server is most likely dead, and its session about to lapse.
  * Files that are open for writing come first in its answer. */
-static enum fence_state ask_server(struct ctl *c, server_id_t server)
+static enum fence_state ask_server(struct ctl *c, server_id_t server, unsigned silences)
 {
-	const struct config_hint *hints = c->config->hint;
 	struct open_files open;
-	bool answered = CALL_RELAYED(c, server, open_files, NULL, &open);
+	bool answered;
 
-	for (const struct config_hint *h = hints; !answered && h < hints + c->config->hints; h++)
+	if (silences == 0) {
+		answered = CALL_RELAYED(c, server, open_files, NULL, &open);
+	} else {
+		const struct config_hint *h = &c->config->hint[(silences - 1) % c->config->hints];
+
 		answered = CALL_AT(c->ask, h->id, h->addr, server, SERVER_ANSWERS_WITHIN, open_files, NULL,
 		                   &open, NULL) == 0;
+	}
 	if (!answered)
 		return FENCE_SILENT;
 	return open.files.n > 0 && open.files.at[0]->writing ? FENCE_WRITES : FENCE_NO_LOCKS;
 }
 
-static void find_writers(struct ctl *c, struct fenced_reply *reply)
+/* `silences`: of the rounds so far, those in which a server has not answered. */
+static void find_writers(struct ctl *c, struct fenced_reply *reply, unsigned *silences)
 {
+	bool is_silent = false;
+
 	FOR_EACH_IN(server, &reply->servers) {
 		if (server->state != FENCE_NO_LOCKS)
 			continue;
-		server->state = ask_server(c, server->id);
+		server->state = ask_server(c, server->id, *silences);
 		reply->fenced &= server->state == FENCE_NO_LOCKS;
+		is_silent |= server->state == FENCE_SILENT;
 	}
+	*silences += is_silent;
 }
 
 static const char *explain(const struct fenced_reply *reply)
@@ -108,6 +118,7 @@ static enum ctl_exit run(struct ctl *c, const char *name)
 	struct fenced_result result = {.machine = name};
 	struct machine_list all, named;
 	struct fenced_request request;
+	unsigned silences = 0;
 
 	if (!certs)
 		return CTL_FAILED;
@@ -124,7 +135,7 @@ static enum ctl_exit run(struct ctl *c, const char *name)
 
 		if (!CALL_LEADER(with_time_left(c, until), fenced, &request, &reply))
 			return CTL_FAILED;
-		find_writers(c, &reply);
+		find_writers(c, &reply, &silences);
 		if (!reply.fenced && clock_boottime() + ASK_EVERY < until)
 			continue;
 		result.fenced = reply.fenced;

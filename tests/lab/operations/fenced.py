@@ -9,6 +9,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install.cities import expect
@@ -49,12 +50,23 @@ def start_writer(access, how):
     return writer
 
 
+def silent_server(cluster, access):
+    """To try each of the three hint servers before the leader is asked again would take 4 s."""
+    access.signal(signal.SIGSTOP)
+    began = time.monotonic()
+    answer = ask(cluster, access.address.split(":")[0])
+    took = time.monotonic() - began
+    access.signal(signal.SIGCONT)
+    expect(answer in (None, (1, ["silent"]), (0, ["lapsed"])) and took < 4, f"a silent server: {answer} after {took:.1f} s")
+
+
 def test(cluster):
     cluster.start()
     access = cluster.of("access")[0]
     address = access.address.split(":")[0]
     expect_answer(cluster, "nobody", 1, [])
     expect_answer(cluster, address, 0, ["no-locks"])
+    silent_server(cluster, cluster.of("access")[1])
 
     writer = start_writer(access, "unlocked")
     expect_answer(cluster, address, 1, ["writes"])
