@@ -140,6 +140,7 @@ static void end_if_done(struct access *a)
 	if (!a->net_gone || a->stopping > 0)
 		return;
 	a->phase = STOP_DONE;
+	access_leave_keeper(a); /* the rest may wait for the disk, and is no hang */
 	note_stop(a);
 	if (a->volume)
 		vol_free(a->volume);
@@ -152,7 +153,6 @@ static void end_if_done(struct access *a)
 		session_free(s->session);
 	if (s->ledger)
 		ledger_close(s->ledger);
-	access_leave_keeper(a);
 	server_end(s);
 }
 

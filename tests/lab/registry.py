@@ -243,7 +243,7 @@ TESTS = [
             quick("quorate", 20, "quorate", megabytes=400),
             full("quorate_two_sites", 15, words="two", megabytes=500)),
     *script("restart/hung.py",
-            full("hung", 50, words=PREVIOUS, megabytes=500, release=PREVIOUS),
+            full("hung", 65, words=PREVIOUS, megabytes=500, release=PREVIOUS),
             full("hung_older", 25, words=f"{PREVIOUS} older", megabytes=500, release=PREVIOUS)),
     *script("restart/power_returns.py",
             quick("power_returns", 15, "wait", megabytes=400),

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""The keeper replaces a server that hangs, and a program only pauses. It kills none that waits for the cluster, that was stopped
-together with it, or that is of the previous release. If a machine's only access server stays away, `distcloud quorate` says no.
+"""The keeper replaces a server that hangs, and a program only pauses. It kills none that waits for the cluster, or for its disk while it
+ends, that was stopped together with it, or that is of the previous release. If a machine's only access server stays away,
+`distcloud quorate` says no.
 
 usage: hung.py BINDIR DIRECTORY RELEASE [older]      older: a keeper and a server of that release, each beside today's
 """
@@ -75,6 +76,19 @@ def waits_for_the_cluster(cluster):
     expect("the program and the server", (program.returncode, waiting.pid()), (0, pid))
 
 
+def stops_on_a_slow_disk(cluster):
+    """To open a pipe without a reader takes as long as a sync on a busy disk."""
+    access = cluster.of("access")[1]
+    note, pid = f"{access.directory}/stopped.new", access.pid()
+    os.mkfifo(note)
+    access.signal(signal.SIGTERM)
+    time.sleep(LONGER_THAN_A_HANG)
+    expect("the server that is stopping", (access.pid(), "since it hung" in log_of(access)), (pid, False))
+    reader = os.open(note, os.O_RDONLY | os.O_NONBLOCK)
+    access.stop()
+    os.close(reader)
+
+
 def mixed_releases(cluster):
     upgrading.start_old(cluster)
     cluster.wait_healthy()
@@ -101,6 +115,7 @@ def test(cluster):
     cluster.wait_healthy()
     hangs(cluster)
     waits_for_the_cluster(cluster)
+    stops_on_a_slow_disk(cluster)
 
 
 if __name__ == "__main__":
