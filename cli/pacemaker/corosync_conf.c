@@ -163,9 +163,8 @@ static bool add_qdevice(struct corosync_conf *conf, const struct machine *witnes
 	char quorate[PATH_MAX];
 
 	if (!witness) {
-		ctl_warn(
-			"with two sites or two hypervisors, corosync needs a QDevice to outlive the loss of "
-			"one, but no third place has a vote: add a witness, as "
+		ctl_warn("with two sites or two hypervisors, corosync needs a QDevice to outlive the loss of "
+		         "one, but no third place has a vote: add a witness, as "
 		         "how-to/set-up-two-rooms.md says");
 		return true;
 	}
