@@ -215,7 +215,8 @@ static void worked(struct client *cl)
 {
 	struct cluster *c = cl->c;
 
-	if (cl->rc == 0 && c->lock_owner != cl->id && cl->begun_stamp >= c->lock_granted)
+	if (cl->rc == 0 && c->lock_owner != cl->id && cl->begun_stamp >= c->lock_granted &&
+	    cl->begun >= c->lock_granted_at)
 		world_fail(&c->w, "P3: client %u on %u works under a lock that client %u was granted",
 		           cl->id, cl->n->id, c->lock_owner);
 	if (cl->rc < 0 && cl->rc != -ENOSPC) /* the lock may be there still: it is given back as ever */
@@ -233,6 +234,7 @@ static void locked(struct client *cl)
 	cl->locked = true;
 	cl->c->lock_owner = cl->id;
 	cl->c->lock_granted = history_stamp(&cl->c->hist);
+	cl->c->lock_granted_at = cl->c->w.now;
 	if (cl->nfs)
 		cl->nfs->granted = cl->c->lock_granted;
 	client_rest(cl);

@@ -91,6 +91,7 @@ static void claimed(struct client *cl, struct nfs_file *f)
 	cl->locked = true;
 	c->lock_owner = cl->id;
 	c->lock_granted = cl->nfs->granted = history_stamp(&c->hist);
+	c->lock_granted_at = c->w.now;
 }
 
 /* The call that has waited for this claim goes through the new handle too. */

@@ -198,6 +198,7 @@ struct cluster {
 	} standing[NODES_MAX];      /* names: of the mounts, when last looked at */
 	uint32_t lock_owner;        /* the client that was granted the lock last, ... */
 	uint32_t lock_granted;      /* ... and when */
+	nsec_t lock_granted_at;     /* the stamp stands still while the history has no event */
 	unsigned left_over;         /* the node that check_deleted looked at last */
 	uint64_t leaseless, compared; /* as in vol_stats, of mounts that have ended */
 	struct met met, met_under_faults;
