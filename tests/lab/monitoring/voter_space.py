@@ -14,11 +14,13 @@ from lab.install.bootstrapped import three
 from lab.install.cities import expect, tokens_in
 from cluster import wait_for
 
-CODE, PLACE = "hint-space-low", "/var/lib/distcloud"
+CODE, PLACE, RESERVE_MIB = "hint-space-low", "/var/lib/distcloud", 16
 METRICS = "python3 -c 'import urllib.request as u; print(u.urlopen(\"http://{}:7280/metrics\").read().decode())'"
 
 
 def leave(host, percent):
+    wait_for("the voter to take its reserve, which is 5 % here",
+             lambda: int(host.run(f"du -sm {PLACE}/hint/catalog").split()[0]) >= RESERVE_MIB, 60, 0.1)
     host.run(f"rm -f {PLACE}/other; set -- $(stat -f -c '%a %b %S' {PLACE}); "
              f"fallocate -l $((($1 - $2 * {percent * 10 + 5} / 1000) * $3)) {PLACE}/other")
 
