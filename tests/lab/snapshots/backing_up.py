@@ -21,11 +21,11 @@ def argv(cluster, *words, ahead=None):
 
 
 def backup(cluster, *words, well=0, says="", text=False, before=(), ahead=None, **kw):
-    """Its JSON, or all that it says."""
+    """Its JSON, or all that it says. `well` is the exit code, or a tuple of those that will do."""
     def answered():
         done = subprocess.run([*before, *argv(cluster, *([] if text else ["--json"]), "backup", *words, ahead=ahead)],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=600, **kw)
-        if done.returncode == well and says in done.stderr + done.stdout:
+        if done.returncode in (well if isinstance(well, tuple) else (well,)) and says in done.stderr + done.stdout:
             return done
         if done.returncode == 2 and is_not_yet(done.stderr):
             return None

@@ -62,8 +62,11 @@ class Machine:
         return {row["guest"]: row for row in self.backup("run", *more, **kw)}
 
     def old_run(self, guest):
-        """Of that guest alone, since the previous release takes other clusters' guests for deleted ones."""
-        return self.night(f"{self.top}/{guest}", "--to", self.target, "--full-every", "0s", release="old")[guest]["run"]
+        """Of that guest alone, since the previous release takes other clusters' guests for deleted ones. It also takes its own
+        snapshot for that of a moved guest, if another cluster's last run happens to have the same inode number."""
+        row = self.night(f"{self.top}/{guest}", "--to", self.target, "--full-every", "0s", release="old", well=(0, 1))[guest]
+        expect(f"it is saved: {row}", row["state"] == "saved" and all("was moved out" in text for text in row["warnings"]))
+        return row["run"]
 
     def prune(self, *more, **kw):
         """{guest: how many runs it has lost}"""
