@@ -181,6 +181,7 @@ static void ask_failed(struct file *f, const struct msg *m)
 		file_wake(f);
 	} else if (rc != -ENOENT && rc != -ESTALE) {
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
+		file_wake(f); /* a passive stat needs the lease no more */
 	} else if (file_inherited_owes(f) && (f->engine.handles || f->names.inherited_lost)) { /* not deleted */
 		lease_lost(f, "the catalog does not know the file", 0);
 	} else {
