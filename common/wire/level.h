@@ -110,6 +110,7 @@
 #define LEVEL_CLASS_REVERSED 30 /* a project's change of class can be reversed: map_rule.reversed */
 #define LEVEL_HOSTS 30          /* reports have `machine`, and the catalog records each server's machine */
 #define LEVEL_DISK_CHECK 30     /* the leader answers whether a disk is its server's current one */
+#define LEVEL_RECOVERY_SETBACK 30 /* a heartbeat tells that a recovery waits for space */
 #define LEVEL_GUEST_RISKS 30    /* an access server's report tells why protected guests are at risk */
 
 struct msg;

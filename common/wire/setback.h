@@ -19,11 +19,13 @@ enum setback_cause {
 	SETBACK_NAMELESS,  /* it is deleted, but open */
 	SETBACK_UNCLEAN,   /* it waits for its recovery */
 	SETBACK_UNTAKEN,   /* no access server works on it */
+	/* From LEVEL_RECOVERY_SETBACK on: a recovery has to copy a block to that core server, which is full. */
+	SETBACK_RECOVERY_SPACE,
 };
 
 struct setback {
 	enum setback_cause cause;
-	bool moves; /* otherwise it is a repair */
+	bool moves; /* otherwise it is a repair or a recovery */
 	uint64_t ino;
 	server_id_t server; /* 0: the cause has none */
 };

@@ -1,4 +1,4 @@
-/* Repairs, drains and moves that make no progress, as jobs/stalls.c finds them. */
+/* Recoveries, repairs, drains and moves that make no progress, as jobs/stalls.c finds them. */
 #include "common/topology/classes.h"
 #include "hint-server/health/health.h"
 
@@ -8,6 +8,7 @@ static const enum problem_code codes[] = {
 	[SETBACK_BEHIND] = PROBLEM_STALL_BEHIND,       [SETBACK_NO_PLACE] = PROBLEM_STALL_NO_PLACE,
 	[SETBACK_DAMAGED] = PROBLEM_STALL_DAMAGED,     [SETBACK_NAMELESS] = PROBLEM_STALL_DELETED,
 	[SETBACK_UNCLEAN] = PROBLEM_STALL_UNCLEAN,     [SETBACK_UNTAKEN] = PROBLEM_STALL_UNTAKEN,
+	[SETBACK_RECOVERY_SPACE] = PROBLEM_STALL_RECOVERY,
 };
 
 /* Only a disk of the right class makes space. A project that changes its class can also go back. */
@@ -44,6 +45,7 @@ static void add(struct hint *h, struct cluster_status *status, struct setback s)
 
 void health_judge_stalls(struct hint *h, struct cluster_status *status)
 {
+	add(h, status, stalls_find_recovery(h));
 	add(h, status, stalls_find(h, false));
 	add(h, status, stalls_find(h, true));
 }
@@ -52,6 +54,8 @@ void health_judge_file_stalls(struct hint *h, struct cluster_status *status, uin
 {
 	const struct setback repair = stalls_find(h, false), move = stalls_find(h, true);
 
+	if (stalls_find_recovery(h).ino == ino)
+		add(h, status, stalls_find_recovery(h));
 	if (repair.ino == ino)
 		add(h, status, repair);
 	add(h, status, move.cause && move.ino == ino ? move : moves_lack_space(h, ino));

@@ -263,4 +263,6 @@ enum leaseless_bug {
 	VOLUME_BUG_MARKS_NOT_CARRIED, /* B18: ... or its release forgets that server's marks */
 	VOLUME_BUG_RECOVERY_NEEDS_FULL, /* B18: a recovery waits for a full server that it does not need */
 	VOLUME_BUG_RECOVERY_PICKS_FULL, /* B18: ... or completes a quorum there, not on one with space */
+	VOLUME_BUG_RECOVERY_STALL_UNTOLD, /* B18: ... or needs that space, and the leader does not hear of it */
+	VOLUME_BUG_DRAINED_UNCLEAN, /* B18: a file stays unclean beside a full disk and a dead, drained one */
 };

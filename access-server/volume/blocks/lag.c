@@ -150,13 +150,28 @@ static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 	return stale_add(&f->blocks.stale, first, last, i, allowed);
 }
 
+/* True if that server is drained, and a repair of the file waits for space on another one. Only a move ends
+ * both, and an unclean file does not move (trap B18). */
+static bool only_move_helps(struct file *f, server_id_t missing)
+{
+	const struct map *map = f->blocks.map, *newest = f->v->rpc.newest;
+
+	if (f->recovery.partial || !newest || map_find_server(newest, missing))
+		return false;
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if (s->id != missing && map_layout_uses(file_layout(f), s->id) &&
+		    peer_get(f->v, s->id)->full_until)
+			return true;
+	return false;
+}
+
 /* Beside a lost disk, the replica that is left may be the only one (trap A8). The mark covers the disk's whole
  * site, so until the repair it also hides good copies on that site's other servers. */
-static bool mark_unsynced(struct file *f, uint64_t first, uint64_t last, unsigned i)
+static bool mark_unsynced(struct file *f, uint64_t first, uint64_t last, unsigned i, bool is_lost)
 {
 	if (mark(f, first, last, i) == 0)
 		return true;
-	return f->blocks.disk_lost && !file_list_varies(f) && f->v->env->levels.cluster >= LEVEL_ONE_COPY &&
+	return is_lost && !file_list_varies(f) && f->v->env->levels.cluster >= LEVEL_ONE_COPY &&
 	       stale_add_beside(&f->blocks.stale, first, last, i) == 0;
 }
 
@@ -172,11 +187,12 @@ static void unsynced_to_stale(struct file *f)
 	}
 	for (unsigned k = 0; k < f->blocks.unsynced_n; k++) {
 		const struct map_server *s = map_find_server(f->blocks.map, f->blocks.unsynced[k]);
+		const bool is_lost = f->blocks.disk_lost || only_move_helps(f, f->blocks.unsynced[k]);
 
 		if (s && named)
 			stale_add_server(&f->blocks.stale, s->id);
 		for (unsigned i = 0; s && !named && i < SLOTS; i++)
-			if (f->blocks.site[i] == s->site && !mark_unsynced(f, 0, BLOCK_ATTR, i))
+			if (f->blocks.site[i] == s->site && !mark_unsynced(f, 0, BLOCK_ATTR, i, is_lost))
 				f->blocks.unclean = true;
 	}
 	if (named && f->blocks.unsynced_n && !stale_drop_implied(&f->blocks.stale, file_layout(f), f->ino))
@@ -293,7 +309,7 @@ bool lag_mark_lacking(struct file *f, uint64_t no, unsigned i)
 
 	if (b)
 		b->only_bad &= (uint8_t)~(1u << i);
-	return stale_get(&f->blocks.stale, no) >> i & 1 || mark_unsynced(f, no, no, i);
+	return stale_get(&f->blocks.stale, no) >> i & 1 || mark_unsynced(f, no, no, i, f->blocks.disk_lost);
 }
 
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at)

@@ -31,6 +31,11 @@ struct vol_recovery {
 	uint64_t copies_ended, copies_done; /* in any way; with success */
 	struct meter copied;
 	nsec_t copies_paid;  /* until then background copies have used up their rate */
+	struct {
+		uint64_t ino;
+		server_id_t server;
+		nsec_t at;
+	} no_space; /* the last time that a recovery had to wait for a full server */
 };
 
 void recovery_ordered(struct file *f, const struct msg_r_lease *grant);

@@ -1,5 +1,5 @@
-/* Tells the leader why a repair or a move does not get on (common/wire/setback.h). The work is tried again and
- * again, perhaps by other access servers, so only the latest failure is kept here. */
+/* Tells the leader why a repair, a move or a recovery does not get on (common/wire/setback.h). The work is
+ * tried again and again, perhaps by other access servers, so only the latest failure is kept here. */
 #include "access-server/volume/repair/work.h"
 
 #define TOLD_FOR NSEC_SEC
@@ -30,10 +30,15 @@ enum setback_cause setback_of_server(struct volume *v, server_id_t server)
 
 void setback_report(const struct volume *v, struct msg_heartbeat *hb)
 {
-	const struct setback *s = &v->repair.setback;
+	const struct setback recovery = {SETBACK_RECOVERY_SPACE, false, v->recovery.no_space.ino,
+	                                 v->recovery.no_space.server};
+	const nsec_t recovery_until = recovery.ino && v->env->levels.cluster >= LEVEL_RECOVERY_SETBACK
+	                                      ? v->recovery.no_space.at + TOLD_FOR
+	                                      : 0;
+	const struct setback *s = recovery_until > v->repair.setback_until ? &recovery : &v->repair.setback;
 
 	hb->copies = v->recovery.copies_done;
-	if (v->env->now(v->env) >= v->repair.setback_until)
+	if (v->env->now(v->env) >= MAX(recovery_until, v->repair.setback_until))
 		return;
 	hb->setback = (uint8_t)s->cause;
 	hb->setback_moves = s->moves;

@@ -379,6 +379,12 @@
 	  "{option}add space in its site with distcloud disk {detail} DIRECTORY, or delete files and run " \
 	  "distcloud trash purge; if a new disk does not end this: distcloud server drain {id}", \
 	  .seen_by = SEEN_BY_ACCESS, .by_leader = true, .only_first = true) \
+	X(STALL_RECOVERY, "stall-recovery", ERROR, DATA, \
+	  "the recovery of {name} makes no progress: {server} has no space for it", \
+	  "start any core server that is down; otherwise enlarge that disk, copy it to a larger one, or " \
+	  "delete files and run distcloud trash purge; a file cannot move before its recovery", \
+	  .causes = EFFECT_RECOVERIES, .rank = -7, .seen_by = SEEN_BY_ACCESS, .by_leader = true, \
+	  .only_first = true) \
 	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it needs {server}, which is down or out of reach", \
 	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}", \

@@ -70,7 +70,7 @@ struct stalls {
 	struct stall {
 		struct setback setback;
 		nsec_t since, heard_at; /* setbacks have been told without a long pause */
-	} told[2];                      /* by setback.moves */
+	} told[2], recovery;            /* `told` by setback.moves */
 	uint64_t copies, waiting;       /* sums over all access servers, and files that have to move; */
 	nsec_t changed_at;              /* ... when either last changed */
 	uint64_t untaken;               /* the first file to repair, while anybody could take it; */
@@ -240,6 +240,7 @@ void auto_rebuild_drop(struct hint *h);
 void stalls_tick(struct hint *h, nsec_t now);                /* needs no timer: heartbeats bring it */
 /* Why moves, or repairs, make no progress. SETBACK_NONE: they do, or there are none. */
 struct setback stalls_find(struct hint *h, bool moves);
+struct setback stalls_find_recovery(struct hint *h); /* SETBACK_RECOVERY_SPACE or SETBACK_NONE */
 
 /* --- orphans.c --- */
 void orphans_appeared(struct hint *h);                       /* called while the log is applied */

@@ -1,4 +1,4 @@
-/* Repairs and moves that make no progress.
+/* Repairs, moves and recoveries that make no progress.
  *
  * Only the access server that works on a file sees it fail, and the next attempt may be another's. So setbacks
  * that go on for a while are a stall, whoever tells them. Files that are given to nobody have no setbacks:
@@ -33,6 +33,8 @@ static bool is_due(struct hint *h, const struct setback *s)
 		       (!move.spread || s->cause != SETBACK_NO_SPACE || may_get_blocks(h, s));
 	if (!catalog_inode(h->catalog, s->ino, &i))
 		return false;
+	if (s->cause == SETBACK_RECOVERY_SPACE)
+		return i.unclean || i.recovering;
 	holder = i.holder ? sess_find(h, i.holder) : NULL;
 	return i.fields.state & INODE_STALE || (holder && holder->stats.stale_blocks > 0);
 }
@@ -42,9 +44,10 @@ static void hear(struct hint *h, const struct sess *sess, nsec_t now)
 {
 	const struct msg_heartbeat *hb = &sess->stats;
 	const struct setback s = {hb->setback, hb->setback_moves, hb->setback_ino, hb->setback_server};
-	struct stall *t = &h->leader->jobs.stalls.told[s.moves];
+	const bool recovers = s.cause == SETBACK_RECOVERY_SPACE;
+	struct stall *t = recovers ? &h->leader->jobs.stalls.recovery : &h->leader->jobs.stalls.told[s.moves];
 
-	if (s.cause == SETBACK_NONE || s.cause > SETBACK_BEHIND || !evidence_alive(h, sess) ||
+	if (s.cause == SETBACK_NONE || (s.cause > SETBACK_BEHIND && !recovers) || !evidence_alive(h, sess) ||
 	    !project_sees(sess_project(h, sess->id), s.ino) || !is_due(h, &s))
 		return;
 	if (!t->setback.cause || now > t->heard_at + PAUSE_MAX)
@@ -103,6 +106,19 @@ static struct setback deepest(struct hint *h, const struct setback *told)
 	return s.cause == SETBACK_NO_PLACE ? s : *told;
 }
 
+static bool has_lasted(struct hint *h, const struct stall *t)
+{
+	return t->setback.cause && t->heard_at >= t->since + STALL_AFTER &&
+	       hint_now(h) <= t->heard_at + PAUSE_MAX && is_due(h, &t->setback);
+}
+
+struct setback stalls_find_recovery(struct hint *h)
+{
+	const struct stall *t = &h->leader->jobs.stalls.recovery;
+
+	return has_lasted(h, t) ? t->setback : (struct setback){0};
+}
+
 struct setback stalls_find(struct hint *h, bool moves)
 {
 	const struct stalls *all = &h->leader->jobs.stalls;
@@ -112,8 +128,7 @@ struct setback stalls_find(struct hint *h, bool moves)
 	const nsec_t now = hint_now(h), still = now - all->changed_at;
 	struct setback s = {0};
 
-	if (t->setback.cause && t->heard_at >= t->since + STALL_AFTER && now <= t->heard_at + PAUSE_MAX &&
-	    is_due(h, &t->setback))
+	if (has_lasted(h, t))
 		return deepest(h, &t->setback);
 	if (!moves && all->untaken && now - all->untaken_since >= UNTAKEN_AFTER &&
 	    catalog_level(h->catalog) >= LEVEL_SETBACKS)

@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
 """A further disk ends a lack of space (trap B18). Each part has a cluster of its own, and its docstring says what it shows.
 
-usage: too_full.py BINDIR DIRECTORY room|rebuild
+usage: too_full.py BINDIR DIRECTORY room|rebuild|recovery
 """
 
 import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab.classes.tiers import MIB, checks, compare, df, holders, says, store, wait_check
+from lab.classes.tiers import MIB, checks, compare, df, holders, read_direct, says, store, wait_check
 from lab.faults.restoring import start_core
 from lab.faults.stretched import OPTIONS, name_machines, start_blank, wait_says
 from lab.monitoring.watching import expect
-from cluster import Cluster, Server, main_guard, wait_for
+from cluster import Cluster, Server, main_guard, run, wait_for
 
 SMALL = "128MiB"    # 112 MiB of it are for files
 
@@ -91,9 +92,47 @@ def rebuild(cluster):
         compare(cluster, path, content, [cluster.sites[1]])
 
 
+def mount_disk(image, size, path):
+    os.makedirs(path, exist_ok=True)
+    run(["mkfs.ext4", "-qF", image, size])
+    run(["mount", "-o", "loop", image, path])
+
+
+def recovery(cluster):
+    """One disk is full, a second one dies, and then the writer. Its file can neither be recovered nor move. Status names the
+    full disk, and a reader gets every byte once that is copied to a larger one."""
+    full, dead, _ = cluster.of("core")
+    mount_disk(f"{cluster.root}/small.img", "200M", place := f"{cluster.root}/disk")
+    full.directory = f"{place}/core"
+    cluster.start()
+    cluster.wait_healthy()
+    data = store(cluster, "/import", 220)
+    held = os.open(cluster.mount(full.site) + "/import", os.O_WRONLY | os.O_SYNC)
+    os.write(held, data[:MIB])
+    dead.kill()
+    cluster.of("access", full.site)[0].kill()
+    reading = ThreadPoolExecutor().submit(read_direct, cluster.mount(cluster.sites[2]) + "/import")
+    wait_check(cluster, "stall-recovery", "/import", f"core server {full.id} ", "copy it to a larger one")
+    expect("copy it to a larger one" in says(cluster, "status", well=1), "status hides the remedy")
+    expect(not reading.done(), "the reader does not wait")
+
+    full.stop()
+    mount_disk(f"{cluster.root}/large.img", "1G", new := f"{cluster.root}/new")
+    run(["cp", "-a", "--sparse=never", f"{place}/.", new])
+    run(["umount", place, new])
+    run(["mount", "-o", "loop", f"{cluster.root}/large.img", place])
+    start_core(full)
+    expect(reading.result(60) == data, "the file has other bytes")
+    wait_for("the problem to end", lambda: not checks(cluster, "stall-recovery"), 10, 0.3)
+    full.stop()
+    run(["umount", place])
+
+
 if __name__ == "__main__":
-    if len(sys.argv) != 4 or sys.argv[3] not in ("room", "rebuild"):
+    if len(sys.argv) != 4 or sys.argv[3] not in ("room", "rebuild", "recovery"):
         sys.exit(__doc__)
+    if sys.argv[3] == "recovery":
+        sys.exit(main_guard(recovery, Cluster(*sys.argv[1:3], cores=1, options={**OPTIONS, "core": {"journal": "8MiB"}})))
     if sys.argv[3] == "room":
         sys.exit(main_guard(room, Cluster(*sys.argv[1:3], sites=2, hints=(1, 2), options=OPTIONS)))
     sys.exit(main_guard(rebuild, Cluster(*sys.argv[1:3], options=OPTIONS)))

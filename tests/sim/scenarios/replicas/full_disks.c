@@ -38,6 +38,7 @@ struct story {
 	bool writes;          /* the guest goes on with its first file */
 	struct node *victim;  /* it is away, and perhaps its whole site */
 	bool whole_site, dies;
+	bool writer_dies;     /* with the victim, when the disks of another site are full */
 	bool others_large;    /* only the victim's site has small disks */
 	unsigned added[SITES_MAX + 1];
 };
@@ -100,6 +101,7 @@ static void draw_disks(struct story *s)
 	s->victim = stage_core(c, site, draw(s, disks));
 	s->dies = disks > (sites == 1 ? 3 : l->sites ? 1 : 2) && draw(s, 2);
 	s->whole_site = !s->dies && sites > 1 && draw(s, 2);
+	s->writer_dies = s->dies && sites > 1 && c->shape.seed % 2;
 	s->others_large = others_small == 0;
 	s->classes = disks > 1 && draw(s, 3) == 0;
 	if (s->classes)
@@ -109,6 +111,8 @@ static void draw_disks(struct story *s)
 		if (!n->later && (n == s->victim || (n->site == site && (sites > 1 || s->dies)) ||
 		                  draw(s, 4) < others_small))
 			sim_disk_set_bytes(n->disk, small_disk(s));
+		if (!n->later && s->writer_dies)
+			sim_disk_set_bytes(n->disk, (n->site == site % sites + 1 ? 6 : 24) * MIB);
 	}
 }
 
@@ -132,15 +136,14 @@ static void fill_while_away(struct story *s)
 {
 	struct cluster *c = s->c;
 	const unsigned all = IMPORTER_BLOCKS - draw(s, IMPORTER_BLOCKS / 2);
-	const unsigned before = s->dies && draw(s, 2) ? all : draw(s, all / 4);
+	const unsigned before = s->dies && (draw(s, 2) || s->writer_dies) ? all : draw(s, all / 4);
 
 	importer_fill(before);
 	stage_wait(c, 2 * NSEC_SEC);
 	FOR_EACH_NODE(c, n, SERVER_CORE)
 		if (is_away(s, n))
 			node_crash(n, true);
-	/* A dead disk and a full one may leave a block with one replica, which no recovery can close. */
-	if (importer_is_idle() && draw(s, 2) && before < all)
+	if (importer_is_idle() && ((draw(s, 2) && before < all) || s->writer_dies))
 		importer_crash(); /* so those that are away miss a recovery */
 	importer_fill(all - before);
 	if (!s->writes && importer_is_idle()) {
@@ -170,7 +173,7 @@ static void complicate(struct story *s)
 		if (hint_drain(leader->hint, s->victim->id, DRAIN_CONFIRMED) == STATUS_OK)
 			node_after(leader);
 	}
-	if (!s->dies && s->writes && s->others_large && draw(s, 2)) {
+	if (s->writes && draw(s, 2)) {
 		for (unsigned i = 0; i < 8; i++) {
 			importer_overwrite();
 			stage_wait(c, WRITE_EVERY);
@@ -276,8 +279,8 @@ static struct node *culprit(const struct story *s, const struct status_problem *
 }
 
 /* It reads the remedy as a person would, and takes the first way out. Only where a disk is dead does it also
- * take a stall's last resort, so in all other runs adding disks has to be enough. Returns whether it has
- * acted. */
+ * take a stall's last resort. In all other runs adding disks has to be enough, unless a recovery meets two full
+ * ones. Returns whether it has acted. */
 static bool follow(struct story *s, const struct status_problem *p)
 {
 	struct node *n = culprit(s, p), *added;
@@ -286,6 +289,12 @@ static bool follow(struct story *s, const struct status_problem *p)
 		return false;
 	if (p->code == PROBLEM_STALL_NO_SPACE && s->dies && s->added[n->site] > 1)
 		drain(s, n->id, NULL);
+	if (strstr(p->remedy, "enlarge that disk")) {
+		must(s->c, s->dies || !s->others_large, "a recovery avoids a single full disk");
+		world_trace(&s->c->w, "the operator enlarges the disk of core server %u", n->id);
+		sim_disk_set_bytes(n->disk, 64 * MIB);
+		return true;
+	}
 	if (strstr(p->remedy, "distcloud disk add") || strstr(p->remedy, "add a disk"))
 		return add_disk(s, n) != NULL;
 	if (p->code == PROBLEM_REBUILD_BLOCKED && strstr(p->remedy, "replace")) {
@@ -306,7 +315,7 @@ static bool is_bulk(struct story *s, const struct node *n)
 static bool says_stuck(const struct status_problem *p)
 {
 	return p->code == PROBLEM_STALL_NO_SPACE || p->code == PROBLEM_STALL_NO_PLACE ||
-	       p->code == PROBLEM_REBUILD_BLOCKED;
+	       p->code == PROBLEM_STALL_RECOVERY || p->code == PROBLEM_REBUILD_BLOCKED;
 }
 
 /* One remedy for each class of a site, and first those for what is stuck. */
