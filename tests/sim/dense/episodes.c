@@ -400,7 +400,7 @@ static void lose_disk(void)
 		EMIT(START, n->id);
 }
 
-/* The catalog does not hear how far the disk has got, and the next writer is beside it. */
+/* The catalog does not hear how far the disk has got, and the next writer or reader is beside it. */
 static void roll_back_unnoticed(const struct node *n)
 {
 	static const uint8_t registered = MSG_TYPE_op_machine;
@@ -415,6 +415,13 @@ static void roll_back_unnoticed(const struct node *n)
 	EMIT(PASS, n->id);
 	EMIT(START, n->id);
 	draw_await(&registered, 1, 3000);
+	if (one_in(2)) { /* no write to that block shows what the disk has forgotten */
+		operate(STEP_WRITE_SYNC, 0, draw(hist_file_blocks(&drawing.d->c->hist)));
+		EMIT(AWAIT_PROGRAMS, 3000);
+		drawing.host = stage_access(drawing.d->c, n->site);
+		operate(STEP_READ, 0, drawing.focus);
+		return;
+	}
 	drawing.host = one_in(2) ? stage_access(drawing.d->c, n->site) : drawing.host;
 	operate(STEP_WRITE_SYNC, 0, drawing.focus);
 }
