@@ -229,13 +229,6 @@ static enum wait_reason for_group(const struct file *keeper, struct wait_culprit
 	return WAIT_GROUP;
 }
 
-static bool is_full(struct volume *v, server_id_t id)
-{
-	const struct peer *p = peer_peek(v, id);
-
-	return p && p->full_until;
-}
-
 static enum wait_reason for_recovery(struct file *f, struct wait_culprits *c)
 {
 	if (f->recovery.log_waits && f->recovery.log_home)
@@ -243,8 +236,6 @@ static enum wait_reason for_recovery(struct file *f, struct wait_culprits *c)
 	for (unsigned k = 0; c && f->recovery.run && k < f->recovery.run->servers; k++)
 		if (f->recovery.run->server[k].state == REC_BLANK)
 			blame(c, f->recovery.run->server[k].id, "blank");
-		else if (f->recovery.run->retry.slot && is_full(f->v, f->recovery.run->server[k].id))
-			blame(c, f->recovery.run->server[k].id, "full");
 	for (unsigned k = 0; c && k < f->blocks.unsynced_n; k++)
 		blame_core(c, f->v, f->blocks.unsynced[k], "stale");
 	blame_asked(c, f);

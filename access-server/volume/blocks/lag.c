@@ -150,18 +150,30 @@ static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 	return stale_add(&f->blocks.stale, first, last, i, allowed);
 }
 
-/* True if that server is drained, and a repair of the file waits for space on another one. Only a move ends
- * both, and an unclean file does not move (trap B18). */
+/* True if the newest map takes blocks from that server: it is drained, or its site has a further disk. */
+static bool gets_relief(const struct file *f, const struct map_server *full)
+{
+	const struct map *newest = f->v->rpc.newest;
+
+	for (const struct map_server *s = newest->server; s < newest->server + newest->servers; s++)
+		if (s->site == full->site && !map_find_server(f->blocks.map, s->id))
+			return true;
+	return !map_find_server(newest, full->id);
+}
+
+/* True if that server is drained, and the file lags on a full one that a move would relieve. An unclean file
+ * does not move (trap B18). Until it has moved, the two marks leave some blocks one replica to read. */
 static bool only_move_helps(struct file *f, server_id_t missing)
 {
 	const struct map *map = f->blocks.map, *newest = f->v->rpc.newest;
+	const struct replica_marks marks = marks_of_map(f->blocks.site, &f->blocks.stale);
 
 	if (f->recovery.partial || !newest || map_find_server(newest, missing))
 		return false;
 	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
-		if (s->id != missing && map_layout_uses(file_layout(f), s->id) &&
-		    peer_get(f->v, s->id)->full_until)
-			return true;
+		if (s->id != missing && slots_in_site(f->blocks.site, s->site) & marks_partly_behind(&marks) &&
+		    peer_get(f->v, s->id)->full_until && gets_relief(f, s))
+			return f->v->env->levels.cluster >= LEVEL_MOVE_REFUSED;
 	return false;
 }
 

@@ -70,6 +70,7 @@ struct stalls {
 	struct stall {
 		struct setback setback;
 		nsec_t since, heard_at; /* setbacks have been told without a long pause */
+		nsec_t named_at;        /* the last one that was about this file */
 	} told[2], recovery;            /* `told` by setback.moves */
 	uint64_t copies, waiting;       /* sums over all access servers, and files that have to move; */
 	nsec_t changed_at;              /* ... when either last changed */

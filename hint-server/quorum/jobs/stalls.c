@@ -51,11 +51,14 @@ static void hear(struct hint *h, const struct sess *sess, nsec_t now)
 	    !project_sees(sess_project(h, sess->id), s.ino) || !is_due(h, &s))
 		return;
 	if (!t->setback.cause || now > t->heard_at + PAUSE_MAX)
-		*t = (struct stall){s, now, now};
+		*t = (struct stall){s, now, now, now};
 	if (t->setback.cause == s.cause && t->setback.server == s.server)
 		t->heard_at = now;
+	/* The catalog calls a file recovering for as long as a replica lags, so only silence shows the end. */
+	if (recovers && t->heard_at == now && (t->setback.ino == s.ino || now > t->named_at + PAUSE_MAX))
+		*t = (struct stall){s, t->since, now, now};
 	if (!is_due(h, &t->setback))
-		*t = (struct stall){s, now, now};
+		*t = (struct stall){s, now, now, now};
 }
 
 static void watch_space(struct hint *h, nsec_t now)
