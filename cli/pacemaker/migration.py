@@ -98,7 +98,7 @@ def copy_memory(guest: str, environment: dict[str, str]) -> tuple[int, str]:
     return code, "the command was interrupted" if cancelled else "".join(lines[:1])
 
 
-def hand_over(guest: str, target: str) -> bool:
+def hand_over(guest: str, source: str, target: str) -> bool:
     """False if Pacemaker will not come to run the guest there."""
     prefer(cib.preference(guest, target, BINDING))
     deadline = time.monotonic() + HAND_OVER_SECONDS
@@ -106,8 +106,9 @@ def hand_over(guest: str, target: str) -> bool:
         time.sleep(0.5)
         state = crm.State()
         resource = state.resource(guest)
-        if resource.started and resource.host == target:
-            return True
+        # If it was restarted elsewhere, the preference would bring it to the target that has failed, again and again.
+        if resource.started and (resource.host != source or probe.running_images(guest) is not None):
+            return resource.host == target
         if resource.disabled or not resource.managed or not state.nodes[target].takes_guests():
             break
     return False
@@ -128,7 +129,10 @@ def move(guest: str, target: str) -> None:
             code, why = copy_memory(guest, environment)
             if code not in (0, NOT_RUNNING):
                 raise Refusal(f"{guest} stays on {here}, since its migration to {target} has failed: {why}")
-            arrived = hand_over(guest, target)
+            try:
+                arrived = hand_over(guest, here, target)
+            except Refusal as e:
+                arrived, why = False, str(e)
         finally:
             crm.change(Element(wish.tag, id=wish.attrib["id"]), "--delete", "--scope", "constraints")
     if not arrived:

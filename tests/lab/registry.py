@@ -757,6 +757,7 @@ TESTS = [
 
     *script("vm/lost_host.py", full("lost_host", 50), needs="qemu-system-x86_64"),
     *script("pacemaker/agents.py", quick("pacemaker_agents", 25, "pacemaker"), needs="loop qemu-io"),
+    *script("pacemaker/races.py", without_servers("pacemaker_races", "quick", needs="root namespaces", seconds=8, computes=False)),
     *script("pacemaker/failover.py",
             soak("pacemaker", "Pacemaker restarts the libvirt guests of a lost site, and none after smaller faults",
                  alone=True),
