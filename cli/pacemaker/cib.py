@@ -20,7 +20,7 @@ PROPERTIES = {
     "load-threshold": "0%",
     # A host's migrations share its link, and would time out together.
     "migration-limit": "2",
-    # A guest outlives the end of its protection.
+    # A guest outlives the end of its protection. Where Pacemaker ignores this, the agent's stop spares it.
     "stop-orphan-resources": "false",
 }
 GUEST_META = {

@@ -150,6 +150,7 @@ def administration(ha):
     with ha.restarts("the protection ends, is refused, and begins again"):
         for verb in ("protect", "unprotect"):
             ha.hosts["hv3"].says(f"distcloud ha {verb} web", "on hv1: run this there", well=(2,))
+        ha.first.run("crm_attribute --name stop-orphan-resources --update true")    # as a later Pacemaker will behave
         ha.reader.follow("End")
         ha.settle()
         expect("web" not in ha.first.run("crm_mon -1r").partition("Failed")[0], "Pacemaker still shows the guest")

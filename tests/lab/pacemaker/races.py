@@ -125,9 +125,22 @@ def unprotect_during_a_migration():
     expect("--delete" not in CALLS.read_text(), "the protection has ended")
 
 
+def stop_after_unprotect():
+    """Only Pacemaker's plain answer that the resource is gone spares a guest, and only one that libvirt has got back."""
+    for is_defined, code, survives in (False, 105, False), (True, 0, False), (True, 102, False), (True, 105, True):
+        if is_defined:
+            write("/etc/libvirt/qemu/web.xml", "")
+        program("cibadmin", f"exit {code}")
+        with qemu() as process:
+            expect(agent("stop", CRM_meta_timeout="30000") == 0, "the stop has failed")
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(1 if survives else 60)
+            expect((process.returncode is None) == survives, f"after exit code {code}, QEMU has {process.returncode}")
+
+
 CASES = {case.__name__: case for case in (
     restarted_on_a_third_host, restarted_on_its_source, pacemaker_fails_during_the_hand_over, probe_during_the_hand_over,
-    unprotect_during_a_migration)}
+    unprotect_during_a_migration, stop_after_unprotect)}
 
 
 def main():
