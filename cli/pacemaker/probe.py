@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 import cib
 import crm
 from definition import Definition, Refusal, load
-from programs import ANSWER_SECONDS, Failed, by_ssh, run
+from programs import ANSWER_SECONDS, SSH_FAILED, Failed, by_ssh, run
 
 PROBE_SECONDS = 30
 LOGINS_AT_ONCE = 4      # sshd begins to drop logins at ten
@@ -132,6 +132,8 @@ def ask_hosts(hosts: Iterable[str], request: Request, with_ssh: bool) -> dict[st
             return decode_facts(run(*crm.helper_on(ring[n], here, "probe"), given=encode(own), seconds=PROBE_SECONDS))
         except Failed as e:
             return e
+        except ValueError:
+            return Failed(f"{ring[n]} has not run distcloud-ha", SSH_FAILED, "the login runs another command")
     with ThreadPoolExecutor(len(ring) + 1) as pool:
         return dict(zip(ring, pool.map(ask, range(len(ring)))))
 

@@ -9,7 +9,7 @@ import re
 
 import assessment
 import crm
-from definition import Refusal
+from definition import Refusal, mounts
 from programs import ANSWER_SECONDS, Failed, by_ssh, run
 
 DIRECTORY = pathlib.Path("/run/distcloud-pacemaker")
@@ -52,5 +52,7 @@ def watch() -> None:
     found = assessment.status()
     causes = [problem["text"] for problem in found["problems"] if problem["guests"] or not found["losses"]]
     tell(causes[0] + (f" (and {len(causes) - 1} more)" if causes[1:] else "") if found["at_risk"] else "")
-    if found["losses"]:
+    if found["losses"] and any(mounts().values()):      # without an access server, RISK reaches nobody
         CHECKED.touch()
+    else:
+        CHECKED.unlink(missing_ok=True)

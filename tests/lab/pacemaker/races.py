@@ -138,9 +138,27 @@ def stop_after_unprotect():
             expect((process.returncode is None) == survives, f"after exit code {code}, QEMU has {process.returncode}")
 
 
+def login_runs_another_command():
+    """As with the key for root in some cloud images."""
+    program("ssh", "echo 'Please log in as another user.'")
+    program("distcloud", "echo '[]'")
+    program("distcloud-ha", "exit 1")
+    fails_with("web stays on hv1", "migrate", "web")
+
+
+def watch_without_an_access_server():
+    """What it finds reaches nobody, so the next host must not defer to it."""
+    subprocess.run(["umount", "--all", "--lazy", "--types", "fuse.distcloud,fuse.glusterfs"], check=True)
+    write("/etc/corosync/corosync.conf", "name: hv1\n")
+    for name, body in ("corosync-cmapctl", ""), ("corosync-quorumtool", ""), ("ssh", "exit 255"), ("distcloud", "echo '[]'"):
+        program(name, body)
+    subprocess.run([sys.executable, "-c", HELPER, "watch"], check=True, timeout=60)
+    expect(os.listdir("/run/distcloud-pacemaker") == ["risk"], "it claims to have checked")
+
+
 CASES = {case.__name__: case for case in (
     restarted_on_a_third_host, restarted_on_its_source, pacemaker_fails_during_the_hand_over, probe_during_the_hand_over,
-    unprotect_during_a_migration, stop_after_unprotect)}
+    unprotect_during_a_migration, stop_after_unprotect, login_runs_another_command, watch_without_an_access_server)}
 
 
 def main():
