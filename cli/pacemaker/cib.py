@@ -87,6 +87,10 @@ def preference(guest: str, host: str, score: str) -> Element:
     return Element("rsc_location", id=f"{resource_id(guest)}-migrates", rsc=resource_id(guest), node=host, score=score)
 
 
+def preference_of(cib: Element, guest: str) -> Element | None:
+    return cib.find(f"configuration/constraints/rsc_location[@id='{resource_id(guest)}-migrates']")
+
+
 def foreign_resources(cib: Element) -> list[str]:
     return [primitive.attrib["id"] for primitive in cib.iter("primitive")
             if primitive.get("type") not in (FENCE_AGENT, GUEST_AGENT)]

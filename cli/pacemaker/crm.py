@@ -26,6 +26,10 @@ def change(element: Element, *options: str) -> None:
     run("cibadmin", *options, "--xml-text", ElementTree.tostring(element, encoding="unicode"))
 
 
+def remove_constraint(constraint: Element) -> None:
+    change(Element(constraint.tag, id=constraint.attrib["id"]), "--delete", "--scope", "constraints")
+
+
 def probe_again(guest: str) -> None:
     run("crm_resource", "--refresh", "--resource", cib.resource_id(guest), well=(0, NO_SUCH_RESOURCE))
 
@@ -42,10 +46,11 @@ def helper_on(host: str, here: str, *words: str) -> list[str]:
 class Node:
     online: bool
     standby: bool           # or in maintenance
+    shuts_down: bool
     attribute: str | None   # of distcloud-pacemaker.service
 
     def takes_guests(self) -> bool:
-        return self.online and not self.standby and self.attribute != "1"
+        return self.online and not self.standby and not self.shuts_down and self.attribute != "1"
 
 
 @dataclass
@@ -67,7 +72,7 @@ class State:
     def node(self, node: Element) -> Node:
         attribute = self.root.find(f"node_attributes/node[@name='{node.get('name')}']/attribute[@name='distcloud']")
         return Node(node.get("online") == "true", "true" in (node.get("standby"), node.get("maintenance")),
-                    None if attribute is None else attribute.get("value"))
+                    node.get("shutdown") == "true", None if attribute is None else attribute.get("value"))
 
     def option(self, name: str) -> bool:
         return self.root.find(f"summary/cluster_options[@{name}='true']") is not None

@@ -8,8 +8,8 @@
   4. The worker makes the preference binding. Pacemaker's own migration then finds nothing left to do, and takes a second.
   5. The worker removes the preference.
 
-The worker cancels the migration when its standard input closes. If it is killed after step 3, the guest's lock fails each start
-but that on the target, which finds the guest running."""
+The worker cancels the migration when its standard input closes, or when the target is lost. If it is killed after step 3, the
+guest's lock fails each start but that on the target, which finds the guest running. The service then removes the preference."""
 
 import contextlib
 import fcntl
@@ -35,6 +35,7 @@ AT_ONCE = 2
 SLIGHT, BINDING = "50", "INFINITY"  # a guest's stickiness is 100
 HAND_OVER_SECONDS = 1500            # Pacemaker may first have to finish a migration of its own
 CANCEL_SECONDS = 15
+LOOK_SECONDS = 2
 NOT_RUNNING = 7                     # an exit code of the agent
 
 
@@ -65,7 +66,8 @@ def agent_environment(guest: str, target: str) -> dict[str, str]:
         graph = ElementTree.parse(f"{directory}/graph")
     for action in graph.iterfind(f".//action_set/rsc_op[@operation='migrate_to']/primitive[@id='{cib.resource_id(guest)}']/.."):
         for attributes in action.findall(f"attributes[@CRM_meta_migrate_target='{target}']"):
-            return {"OCF_RESOURCE_INSTANCE": cib.resource_id(guest), **{f"OCF_RESKEY_{k}": v for k, v in attributes.items()}}
+            return {**os.environ, "OCF_RESOURCE_INSTANCE": cib.resource_id(guest),
+                    **{f"OCF_RESKEY_{k}": v for k, v in attributes.items()}}
     raise Refusal(f"Pacemaker would not migrate {guest} to {target}: see distcloud ha status and crm_mon -1rf. If crm_resource "
                   f"has moved or banned it, run crm_resource --resource {cib.resource_id(guest)} --clear")
 
@@ -78,24 +80,42 @@ def cancel(guest: str, agent: subprocess.Popen[bytes]) -> int:
         with contextlib.suppress(subprocess.TimeoutExpired):
             return agent.wait(1)
     os.killpg(agent.pid, signal.SIGKILL)
-    return agent.wait() if probe.running_images(guest) is not None else NOT_RUNNING
+    return agent.wait()
 
 
-def copy_memory(guest: str, environment: dict[str, str]) -> tuple[int, str]:
-    """The agent's exit code, and why it has failed."""
+def is_lost(target: str) -> bool:
+    """QEMU would go on sending until TCP gives up, perhaps with the guest paused."""
+    try:
+        return not crm.State().nodes[target].takes_guests()
+    except Refusal:
+        return False
+
+
+def runs_here(environment: dict[str, str]) -> bool:
+    """The agent's probe also ends a guest that the migration has left paused."""
+    time.sleep(1)   # libvirt has yet to see that its client has gone
+    return subprocess.run([cib.GUEST_AGENT_PATH, "monitor"], env=environment, stdin=subprocess.DEVNULL,
+                          capture_output=True).returncode != NOT_RUNNING
+
+
+def copy_memory(guest: str, target: str, environment: dict[str, str]) -> str:
+    """Why it has failed, or nothing."""
     signals: list[int] = []
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda number, _: signals.append(number))
     with tempfile.TemporaryFile("w+") as said:
-        agent = subprocess.Popen([cib.GUEST_AGENT_PATH, "live_migrate"], env={**os.environ, **environment}, stdin=subprocess.DEVNULL,
+        agent = subprocess.Popen([cib.GUEST_AGENT_PATH, "live_migrate"], env=environment, stdin=subprocess.DEVNULL,
                                  stdout=said, stderr=said, start_new_session=True)
-        cancelled = False
-        while agent.poll() is None and not cancelled:
-            cancelled = bool(signals or select.select([sys.stdin], [], [], 0.2)[0])
-        code = cancel(guest, agent) if cancelled else agent.returncode
+        cause, looked = "", time.monotonic()
+        while agent.poll() is None and not cause:
+            if signals or select.select([sys.stdin], [], [], 0.2)[0]:
+                cause = "the command was interrupted"
+            elif time.monotonic() > looked + LOOK_SECONDS:
+                cause, looked = f"{target} takes no guests any more" if is_lost(target) else "", time.monotonic()
+        code = cancel(guest, agent) if cause else agent.returncode
         said.seek(0)
         lines = [line.strip().removeprefix("ocf-exit-reason:") for line in said if line.strip()]
-    return code, "the command was interrupted" if cancelled else "".join(lines[:1])
+    return "" if code == 0 else cause or "".join(lines[:1]) or "it was killed"
 
 
 def hand_over(guest: str, source: str, target: str) -> bool:
@@ -126,19 +146,32 @@ def move(guest: str, target: str) -> None:
             raise Refusal(f"{guest} has left {here} meanwhile: repeat the command")
         prefer(wish)
         try:
-            code, why = copy_memory(guest, environment)
-            if code not in (0, NOT_RUNNING):
+            why = copy_memory(guest, target, environment)
+            if why and runs_here(environment):
                 raise Refusal(f"{guest} stays on {here}, since its migration to {target} has failed: {why}")
             try:
                 arrived = hand_over(guest, here, target)
             except Refusal as e:
                 arrived, why = False, str(e)
         finally:
-            crm.change(Element(wish.tag, id=wish.attrib["id"]), "--delete", "--scope", "constraints")
+            crm.remove_constraint(wish)
     if not arrived:
         crm.probe_again(guest)
-    if not arrived or code != 0:
+    if not arrived or why:
         raise Refusal(f"{guest} has left {here}, but may have been stopped or restarted: see distcloud ha status. {why}".strip())
+
+
+def remove_stale_preferences() -> None:
+    """Those of workers that have died. Until its guest has settled, a preference leads Pacemaker to it."""
+    now, here = crm.query(), crm.this_host()
+    for guest in cib.definitions(now):
+        if cib.preference_of(now, guest) is None or probe.running_images(guest) is None:
+            continue
+        with contextlib.suppress(Refusal), locked(guest):
+            wish, resource = cib.preference_of(crm.query(), guest), crm.State().resource(guest)
+            has_settled = resource.started and resource.host == here
+            if wish is not None and has_settled and (wish.get("node") == here or wish.get("score") == BINDING):
+                crm.remove_constraint(wish)
 
 
 # --- the command ---

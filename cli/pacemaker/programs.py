@@ -9,6 +9,7 @@ from definition import Refusal
 
 PAGE = "how-to/high-availability.md"
 ANSWER_SECONDS = 10
+WORK_SECONDS = 120
 SSH_FAILED = 255
 
 
@@ -19,7 +20,8 @@ class Failed(Refusal):
         self.code, self.said = code, said
 
 
-def run(*argv: str, well: tuple[int, ...] = (0,), advice: str = "", seconds: float | None = None, given: str = "") -> str:
+def run(*argv: str, well: tuple[int, ...] = (0,), advice: str = "", seconds: float | None = WORK_SECONDS,
+        given: str = "") -> str:
     """It does not wait for a program that is late, since one that hangs on the mount may outlast SIGKILL."""
     try:
         process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

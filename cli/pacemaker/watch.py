@@ -4,11 +4,13 @@
 A check has each host log in to each other, so only one host makes it: the first in corosync.conf that is able to. The others
 see that by the age of its file CHECKED."""
 
+import contextlib
 import pathlib
 import re
 
 import assessment
 import crm
+import migration
 from definition import Refusal, mounts
 from programs import ANSWER_SECONDS, Failed, by_ssh, run
 
@@ -45,6 +47,8 @@ def tell(risk: str) -> None:
 
 def watch() -> None:
     DIRECTORY.mkdir(exist_ok=True)
+    with contextlib.suppress(Refusal):
+        migration.remove_stale_preferences()
     if any(map(has_checked, hosts_to_defer_to())):
         CHECKED.unlink(missing_ok=True)
         tell("")

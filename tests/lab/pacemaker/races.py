@@ -112,6 +112,20 @@ def pacemaker_fails_during_the_hand_over():
     hand_over_ends("web has left hv1")
 
 
+def target_is_lost_during_the_copy():
+    program("virsh", 'case $* in *migrate*) until [ -e /run/aborted ]; do sleep 0.1; done; exit 1 ;; domjobabort*) : >/run/aborted ;; esac')
+    program("crm_mon", f"""echo "<status><nodes>{NODES.replace("true", "false")}</nodes></status>" """)
+    with qemu():
+        fails_with("web stays on hv1, since its migration to hv2 has failed: hv2 takes no guests", "move", "web", "hv2")
+
+
+def left_paused():
+    for reason, job, code in ("user", "", 0), ("migration", "<job async='migration out'/>", 0), ("migration", "", 7):
+        write("/run/libvirt/qemu/web.xml", f"<domstatus state='paused' reason='{reason}'>\n{job}</domstatus>")
+        with qemu():
+            expect(agent("monitor") == code, f"the monitor does not end with {code} after a pause for '{reason}' {job}")
+
+
 def probe_during_the_hand_over():
     """Pacemaker would reboot a guest that it finds on two hosts."""
     with migration_lock():
@@ -157,8 +171,9 @@ def watch_without_an_access_server():
 
 
 CASES = {case.__name__: case for case in (
-    restarted_on_a_third_host, restarted_on_its_source, pacemaker_fails_during_the_hand_over, probe_during_the_hand_over,
-    unprotect_during_a_migration, stop_after_unprotect, login_runs_another_command, watch_without_an_access_server)}
+    restarted_on_a_third_host, restarted_on_its_source, pacemaker_fails_during_the_hand_over, target_is_lost_during_the_copy,
+    left_paused, probe_during_the_hand_over, unprotect_during_a_migration, stop_after_unprotect, login_runs_another_command,
+    watch_without_an_access_server)}
 
 
 def main():
