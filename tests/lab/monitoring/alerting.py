@@ -12,16 +12,20 @@ HOST = os.uname().nodename
 
 
 def firing(cluster):
-    """{(alert, code, culprit)}"""
+    return alerts_for({hint.id: request(host(hint), "/metrics")[1] for hint in cluster.of("hint") if hint.running()}, cluster.root)
+
+
+def alerts_for(metrics, directory):
+    """{(alert, code, culprit)} if each instance's metrics stay as they are."""
     series = []
-    for hint in (hint for hint in cluster.of("hint") if hint.running()):
-        for line in request(host(hint), "/metrics")[1].splitlines():
+    for instance, text in metrics.items():
+        for line in text.splitlines():
             name, _, value = line.rpartition(" ")
             if line[0] != "#" and "_bucket{" not in name:
-                name = name.replace("{", f'{{instance="{hint.id}",', 1) if "{" in name else f'{name}{{instance="{hint.id}"}}'
+                name = name.replace("{", f'{{instance="{instance}",', 1) if "{" in name else f'{name}{{instance="{instance}"}}'
                 series.append({"series": name, "values": f"{float(value):f}+0x5"})
     asked = {"expr": 'count by (alertname, code, culprit) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": []}
-    with open(f"{cluster.root}/test.yml", "w") as f:
+    with open(f"{directory}/test.yml", "w") as f:
         json.dump({"rule_files": [f"{WEB}/prometheus-rules.yml"], "evaluation_interval": "4m",
                    "tests": [{"interval": "4m", "input_series": series, "promql_expr_test": [asked]}]}, f)
     done = subprocess.run(["promtool", "test", "rules", f.name], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

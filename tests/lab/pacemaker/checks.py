@@ -13,14 +13,18 @@ import sys
 import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
+from lab import folders
 from lab.install.cities import expect
+from lab.monitoring.alerting import alerts_for
 from lab.pacemaker import hypervisors
 from lab.pacemaker.guests import DISK, DOMAIN, SECONDS, Protected, broken, named
 import guest_image
 from cluster import run, wait_for
 
+WITHOUT_CHECKS = "4932decb"     # release 0.5.0
 WEB_XML = "/datastore/vm/web/web.xml"
 NEW_MOUNT = "systemctl stop distcloud@access; sed -i '{}' /etc/distcloud/distcloud.conf; systemctl start distcloud@access"
+SCRAPE = "python3 -c 'import urllib.request as r; print(r.urlopen(\"http://127.0.0.1:7280/metrics\").read().decode().strip())'"
 # Its guest agent stays to the end of a shutdown, which takes 10 s.
 SLOW_INIT = """#!/bin/sh
 mount -t proc proc /proc; mount -t devtmpfs dev /dev; mount -t sysfs sys /sys
@@ -79,6 +83,15 @@ def hosts(ha):
         ha.first.says("distcloud ha migrate web hv2", "would not migrate web to hv2", well=(2,))
 
 
+def unchecked_hosts(ha):
+    other, link = ha.hosts["hv2"], "/usr/local/sbin/distcloud-ha"
+    run(["sh", "-c", f"git -C {folders.SOURCE} archive {WITHOUT_CHECKS} cli/pacemaker | tar -xC {other.root}/root"])
+    with broken(other, f"mv {link} today; ln -s /root/cli/pacemaker/distcloud-ha {link}", f"mv today {link}"):
+        named(ha.first, "host-old", "hv2 has an earlier release", lasting=False, guests=[])
+    with broken(other, "mv .bashrc bashrc; echo 'sleep 40' >.bashrc", "mv bashrc .bashrc"):
+        named(ha.first, "host-silent", "hv2 cannot be checked: no answer within 30 s", lasting=False)
+
+
 def mount_hangs(ha):
     """Too briefly for Pacemaker, and then for longer."""
     other = ha.hosts["hv4"]
@@ -98,6 +111,8 @@ def pacemaker(ha):
         named(ha.first, "fencing-off", "turned off")
     with meta("distcloud-fencing", "target-role", "Stopped"):
         named(ha.first, "fence-device", "stopped")
+    with broken(ha.first, "cibadmin --delete --xml-text '<primitive id=\"distcloud-fencing\"/>'", "distcloud ha protect web"):
+        named(ha.first, "fencing-off", "no fence device")
     with attribute("maintenance-mode", "true"):
         named(ha.first, "maintenance", "maintenance mode")
     with meta("web", "is-managed", "false"):
@@ -130,6 +145,31 @@ def votes(ha):
         named(ha.first, "datastore-votes", "host hv1", lasting=False)
 
 
+def lasting_votes(ha):
+    """Half of corosync's votes, and then most of the datastore's, are in osaka."""
+    def reconfigure(command):
+        for host in ha.sites.hosts:
+            host.run(f"cd /etc/corosync; {command}")
+        ha.first.run("corosync-cfgtool -R")
+    reconfigure("sed -i.good 's/quorum_votes: 2/quorum_votes: 1/' corosync.conf")
+    named(ha.first, "corosync-votes", "without site osaka")
+    reconfigure("mv corosync.conf.good corosync.conf")
+    hints = {server["host"]: server["id"] for server in ha.first.json("status")["servers"] if server["kind"] == "hint"}
+    change = "distcloud vote add --yes {}; distcloud vote add --yes --no-vote {}"
+    with broken(ha.first, change.format(hints["hv4"], hints["hv3"]), change.format(hints["hv3"], hints["hv4"])):
+        named(ha.first, "datastore-votes", "without site osaka")
+
+
+def guest_down(ha):
+    image = "/datastore/vm/lost/disk0.raw"
+    define(ha.first, "lost")
+    ha.first.run("virsh start lost; distcloud ha protect lost", seconds=SECONDS)
+    ha.first.run(f"rm {image}; virsh destroy lost")
+    ha.first.soon_says("crm_mon -1f", "No such file")
+    named(ha.first, "guest-down", "lost does not run", lasting=False, guests=["lost"])
+    ha.first.run("distcloud ha stop lost; distcloud ha unprotect lost", seconds=SECONDS)
+
+
 def refusals(ha):
     other = ha.hosts["hv4"]
     define(ha.first, "uefi", ("<os>", "<os firmware='efi'>"), ("'pc'", "'q35'"))
@@ -146,11 +186,28 @@ def refusals(ha):
 
 
 def unasked(ha):
+    """The alert is that of the shipped rules for the real metrics."""
+    voter = ha.hosts["hv2"]
+    for host in ha.sites.hosts:
+        host.write("/usr/sbin/sendmail", "#!/bin/sh\ncat >>/run/mails\n")
+        host.run("chmod +x /usr/sbin/sendmail; touch /run/mails")
+    voter.run("printf '[server hint]\\nhttp = 127.0.0.1:7280\\n' >>/etc/distcloud/distcloud.conf; systemctl restart distcloud@hint")
+    ha.first.run("distcloud notify set --after 10s root")
+
+    def alerts():
+        return [alert for alert in alerts_for({"hv2": voter.run(SCRAPE)}, ha.sites.directory) if "guests-at-risk" in alert]
+
+    def mails():
+        return "".join(host.run("cat /run/mails") for host in ha.sites.hosts)
+
     def warnings():
         return [check["text"] for check in ha.first.json("status")["checks"] if check["code"] == "guests-at-risk"]
     with broken(ha.first, "systemctl stop distcloud-pacemaker", "systemctl start distcloud-pacemaker"):
         found = wait_for("the warning", warnings, SECONDS, 5)
         expect(len(found) == 1 and "guests of hv1" in found[0], f"status says {found}")
+        expect(wait_for("the alert", alerts, 60, 2)[0][0] == "DistcloudWarning", "it fires another alert")
+        wait_for("the mail", lambda: "protected guests may not fail over" in mails(), SECONDS, 5)
+        print(mails(), flush=True)
     wait_for("the warning to end", lambda: not warnings(), SECONDS, 5)
 
 
@@ -181,7 +238,9 @@ def slow_shutdown(ha):
     host.says("journalctl -t distcloud-audit -n 1", "exit=0: ha stop")
 
 
-PARTS = {part.__name__: part for part in (settings, hosts, mount_hangs, pacemaker, definitions, votes, unasked, refusals, slow_shutdown)}
+PARTS = {part.__name__: part for part in (
+    settings, hosts, unchecked_hosts, mount_hangs, pacemaker, definitions, votes, lasting_votes, guest_down, unasked, refusals,
+    slow_shutdown)}
 
 
 def test(sites):

@@ -13,6 +13,7 @@ import guest_image
 from cluster import Failure, wait_for
 
 SECONDS = 300
+PAGE_NAMES = "hv1 hv2 hv3 hv4"
 # It appends a number to a file each second, and says so once that is synced. The power button ends it.
 INIT = guest_image.INIT.partition("while read")[0] + """/bin/busybox --install -s /bin
 (dd if=/dev/input/$(grep -A5 'Power Button' /proc/bus/input/devices | grep -o 'event[0-9]*') of=/dev/null bs=24 count=1 &&
@@ -108,15 +109,21 @@ class Protected:
     def __init__(self, sites):
         self.sites, self.reader = sites, Reader(sites, "high-availability")
         self.hosts = self.reader.hosts = {host.name: host for host in sites.hosts}
-        self.first = sites.hosts[0]
+        self.first, self.names = sites.hosts[0], " ".join(host.name for host in sites.hypervisors())
         self.web, self.db = self.guests = [Guest(sites, "web"), Guest(sites, "db")]
 
-    def set_up(self, section="1."):
-        guest_image.make_image(self.sites.kernel, f"{self.first.root}/root/guest.raw", 48, INIT,
+    def make_image(self, init):
+        guest_image.make_image(self.sites.kernel, f"{self.first.root}/root/guest.raw", 48, init,
                                [*guest_image.MODULES, "button", "evdev"])
+
+    def set_up(self, section="1."):
+        self.make_image(INIT)
         for guest in self.guests:
             guest.create(self.first, by_nbd=guest is self.db)
-        self.reader.follow(section, "2.")
+        if self.names == PAGE_NAMES:
+            self.reader.follow(section, "2.")
+        else:
+            self.reader.repeat(section, "hv1", self.first, {PAGE_NAMES: self.names})
         for guest in self.guests:
             guest.goes_on()
         self.settle()
@@ -129,7 +136,7 @@ class Protected:
     def settle(self):
         def is_whole():
             said = self.first.run("crm_mon -1A", range(256))
-            return "Online: [ hv1 hv2 hv3 hv4 ]" in said and len(re.findall(r"distcloud\s+: 0", said)) == 4
+            return f"Online: [ {self.names} ]" in said and len(re.findall(r"distcloud\s+: 0", said)) == len(self.names.split())
         wait_for("all nodes to be online and served", is_whole, SECONDS, 2)
         self.sites.healthy()
         self.first.run("crm_resource --wait", seconds=SECONDS)

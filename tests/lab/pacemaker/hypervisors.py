@@ -21,6 +21,7 @@ ADDRESSES = {name: f"{NETWORKS[site]}.1{name[-1]}" for name, site in SITE_OF.ite
 LINKS = list(itertools.combinations(NETWORKS, 2))
 # For the lack of --live, see move() in lab/vm/libvirt_guest.py.
 NOT_LIVE = "crm_attribute --type rsc_defaults --name migrate_options --update=--abort-on-error"
+LIVE = "crm_attribute --type rsc_defaults --name migrate_options --delete"
 # What a container cannot do.
 SETTINGS = {
     "/etc/libvirt/qemu.conf": 'cgroup_controllers = [ ]\nnamespaces = [ ]\nsecurity_driver = "none"\nmax_core = 0\n',
@@ -75,6 +76,8 @@ class Hypervisors(world.Cities):
                      f"link set dev {host.name} master lan up"], host.site)
         netns.batch(["link set lo up", "link set eth0 up", f"addr add {address}/24 dev eth0",
                      f"route add default via {NETWORKS[host.site]}.1"], host.name)
+        # QEMU listens for a migration on IPv6 alone if a client has just drawn that port.
+        netns.sysctl(host.name, ["net.ipv4.ip_local_reserved_ports=49152-49215"])
         return host
 
     def install(self, host):
@@ -103,6 +106,9 @@ class Hypervisors(world.Cities):
 
     def healthy(self):
         self.hosts[0].healthy(len(self.hosts[0].json("status")["servers"]))
+
+    def hypervisors(self):
+        return [host for host in self.hosts if host.name != "witness"]
 
     def alive(self):
         return [host for host in self.hosts if host.process.poll() is None]
@@ -149,6 +155,10 @@ class TwoRooms(Hypervisors):
         # As if only corosync-qnetd had been installed.
         host.run("systemctl disable --now pacemaker corosync; systemctl enable --now corosync-qnetd; "
                  f"distcloud {verb} --witness --site {host.site}", seconds=300)
+
+
+class TwoHosts(TwoRooms):
+    addresses = {name: TwoRooms.addresses[name] for name in ("hv1", "hv2", "witness")}
 
 
 def main(test, kind=Hypervisors):

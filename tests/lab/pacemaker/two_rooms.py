@@ -7,7 +7,6 @@ usage: two_rooms.py BINDIR DIRECTORY [EVENT...]      exit status 77: no systemd-
 
 import contextlib
 import os
-import subprocess
 import sys
 import time
 
@@ -16,36 +15,10 @@ from lab.install.cities import expect
 from lab.install.containers import REBOOTED
 from lab.pacemaker import hypervisors
 from lab.pacemaker.guests import SECONDS, Protected, broken, named
+from lab.pacemaker.migrating import WORKER, ends, has_preference, place, slow_migration
 from cluster import wait_for
 
 FAILOVER_SECONDS = int(os.environ.get("FAILOVER_SECONDS", 30))
-
-
-@contextlib.contextmanager
-def slow_migration(ha, guest, target):
-    """Its command runs on a third host. At 1 MiB/s the migration would take over a minute."""
-    source = guest.host()
-    third = next(ha.hosts[name] for name in ("hv1", "hv2", "hv3", "hv4") if ha.hosts[name] not in (source, target))
-    source.run(f"virsh migrate-setspeed {guest.name} 1")
-    with subprocess.Popen(third.argv(f"exec distcloud ha migrate {guest.name} {target.name}"), stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as command:
-        command.host = third
-        try:
-            wait_for("the migration to begin", lambda: "Data processed" in source.run(f"virsh domjobinfo {guest.name}"), 60, 1)
-            yield command
-        finally:
-            command.kill()
-
-
-def ends(command, code, words):
-    said = command.communicate(timeout=SECONDS)[0]
-    expect(command.returncode == code and words in said, f"ha migrate has ended with {command.returncode}: {said}")
-
-
-def place(ha, web, db):
-    with ha.restarts(f"the guests migrate to {web} and {db}"):
-        ha.first.run(f"distcloud ha migrate web {web}; distcloud ha migrate db {db}", seconds=SECONDS)
-    expect((ha.web.host().name, ha.db.host().name) == (web, db), "the guests are elsewhere")
 
 
 def qdevice(ha):
@@ -68,9 +41,9 @@ def interrupted(ha):
     with ha.restarts("its command is killed"), slow_migration(ha, ha.web, ha.hosts["hv3"]) as command:
         command.host.run("kill -KILL $(pgrep -f '[d]istcloud-ha migrate')")
         ends(command, 2, "was killed")
-    expect(ha.web.host() is ha.first and "migrates" not in ha.first.run("cibadmin --query --scope constraints"), "it has not been undone")
+    expect(ha.web.host() is ha.first and not has_preference(ha.first), "it has not been undone")
     with ha.restarts("its worker is killed, and the guest arrives"), slow_migration(ha, ha.web, ha.hosts["hv3"]):
-        ha.first.run("kill -KILL $(pgrep -f '[d]istcloud-ha move'); virsh migrate-setspeed web 1000")
+        ha.first.run(f"kill -KILL {WORKER}; virsh migrate-setspeed web 1000")
         wait_for("Pacemaker to find it", lambda: "hv3" in ha.first.run("crm_resource --resource web --locate"), SECONDS, 2)
 
 
@@ -95,6 +68,36 @@ def source_dies(ha):
         ha.fail_over(lost, began, [ha.web])
         ends(command, 2, "does not answer")
         ha.sites.power_on(lost)
+
+
+@contextlib.contextmanager
+def held_hand_over(ha, target):
+    """The guest has arrived, and Pacemaker does not know that yet."""
+    source = ha.web.host()
+    with slow_migration(ha, ha.web, target) as command:
+        source.run(f"kill -STOP {WORKER}; virsh migrate-setspeed web 1000")
+        wait_for("the guest to arrive", lambda: ha.web.hosts() == [target], SECONDS, 1)
+        yield command
+
+
+def hand_over(ha):
+    place(ha, "hv1", "hv1")
+    with ha.restarts("Pacemaker probes during a hand-over"), held_hand_over(ha, ha.hosts["hv4"]) as command:
+        ha.first.run(f"crm_resource --refresh --resource web; crm_resource --wait; kill -CONT {WORKER}", seconds=SECONDS)
+        ends(command, 0, "web runs on hv4")
+    with ha.restarts("the source dies during a hand-over"), held_hand_over(ha, ha.hosts["hv3"]) as command:
+        ha.sites.power_off([ha.hosts["hv4"]])
+        ha.first.soon_says("crm_resource --resource web --locate", "hv3")
+        ends(command, 2, "does not answer")
+        ha.sites.power_on([ha.hosts["hv4"]])
+    wait_for("the service to remove the preference", lambda: not has_preference(ha.first), SECONDS, 2)
+    with ha.restarts("the guest dies during a hand-over, and cannot start on the target", ha.web):
+        target = ha.hosts["hv2"]
+        with held_hand_over(ha, target) as command, broken(target, "chmod -x /usr/bin/virsh", "chmod +x /usr/bin/virsh"):
+            target.run("kill -KILL $(cat /run/libvirt/qemu/web.pid)")
+            ha.hosts["hv3"].run(f"kill -CONT {WORKER}")
+            ends(command, 2, "may have been stopped or restarted")
+            expect(not has_preference(ha.first), "Pacemaker would try the target again")
 
 
 def room_dies(ha):
@@ -133,7 +136,7 @@ def reboots(ha):
 
 
 EVENTS = {event.__name__: event for event in (
-    qdevice, interrupted, host_dies_beside_a_migration, source_dies, room_dies, link_is_cut, reboots)}
+    qdevice, interrupted, host_dies_beside_a_migration, source_dies, hand_over, room_dies, link_is_cut, reboots)}
 
 
 def test(sites):
