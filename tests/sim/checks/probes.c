@@ -49,6 +49,11 @@ static void on_doubt(struct cluster *c, const uint64_t v[4] UNUSED)
 	check_committed_doubted(c);
 }
 
+static void on_torn(struct cluster *c, const uint64_t v[4] UNUSED)
+{
+	check_committed_torn(c);
+}
+
 static void on_left(struct cluster *c, const uint64_t v[4])
 {
 	check_wire_left(c, v[0], (server_id_t)v[1], v[2] >= LEVEL_DELETIONS);
@@ -59,6 +64,7 @@ static const struct probe probes[] = {
 	{"write.flushed", RARE_PATHS, on_flushed},
 	{"durable", RARE_PATHS, on_durable},
 	{"doubt", RARE_PATHS, on_doubt},
+	{"store.torn", RARE_PATHS, on_torn},
 	{"recovery.close", RARE_PATHS, on_closing},
 	{"recovery.cuts", RARE_PATHS, on_cut},
 	{"recovery.done", RARE_PATHS, on_recovered},

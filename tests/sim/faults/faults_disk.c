@@ -3,6 +3,7 @@
 #include "tests/sim/faults/faults_internal.h"
 
 #include "core-server/store/store.h"
+#include "tests/sim/checks/check_committed.h"
 #include "tests/sim/world/core_damage.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_kv_damage.h"
@@ -122,6 +123,8 @@ void faults_rot(struct faults *f)
 	unsigned pages = sim_disk_rot(n->disk, "data", 1 + (unsigned)draw(f, 4));
 
 	n->rotted = true;
+	if (pages && !core_may_damage_journal(n))
+		check_committed_end_rots(n);
 	f->c->met.faults |= pages ? FAULT_ROT : 0;
 	world_trace(&f->c->w, "%u pages rot on %u", pages, n->id);
 }
