@@ -544,6 +544,15 @@ static void step_compare(struct copy *c, const struct msg_read_reply *r)
 		history_goes_on(c, false);
 }
 
+/* The oldest version that the target may get. One that has lost the block counts in recoveries again with this
+ * copy, and cannot refuse to go back. So it needs all that it may have helped to flush (trap A21). */
+static struct version least_version(const struct copy *c, const struct block *b)
+{
+	if (!c->forgot || !b->records)
+		return b->freed;
+	return b->unflushed ? b->unflushed->before : b->records->prev->version;
+}
+
 void copy_source_sums(struct copy *c, const struct msg *m)
 {
 	const struct msg_read_reply *r = &m->read_reply;
@@ -562,7 +571,7 @@ void copy_source_sums(struct copy *c, const struct msg *m)
 		history_lacks(c);
 		return;
 	}
-	if (r->status != STATUS_OK || (b && version_cmp(r->version, b->freed) < 0) ||
+	if (r->status != STATUS_OK || (b && version_cmp(r->version, least_version(c, b)) < 0) ||
 	    !history_take_stamps(c, SOURCE, r)) {
 		copy_end(c, r->status == STATUS_BAD_PAGE ? COPY_BAD : COPY_AGAIN);
 		return;
@@ -628,6 +637,7 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	c->comparable = r->status == STATUS_OK;
+	c->forgot = r->status == STATUS_BAD_PAGE;
 	c->whole = c->whole || !c->comparable;
 	c->old = r->version;
 	c->old_closed = r->closed;

@@ -64,6 +64,7 @@ struct copy {
 	uint32_t sent;                     /* pages of earlier steps */
 	bool stepped;                      /* the target has taken one, which has changed its version */
 	bool comparable;               /* the target could tell its checksums */
+	bool forgot;                   /* the target has lost the block, and with it its version */
 	uint8_t *page;                 /* enum page_state of each */
 	uint32_t first, pages;         /* the range of pages to be read, */
 	uint32_t wanted;               /* ... and how many of these are */
