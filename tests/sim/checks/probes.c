@@ -54,6 +54,19 @@ static void on_torn(struct cluster *c, const uint64_t v[4] UNUSED)
 	check_committed_torn(c);
 }
 
+/* An accepted loss takes back what only an absent server has. After a restore check_committed.c knows no
+ * version from before, and so cannot tell whether there is any. */
+static void on_accepts(struct cluster *c, const uint64_t v[4])
+{
+	bool absent = false;
+
+	c->reached |= 1u << RARE_RECOVERY_ACCEPTS;
+	FOR_EACH_NODE(c, n, SERVER_CORE)
+		absent |= c->restored && !n->later && (!n->serving || !session_valid(n->session));
+	for (unsigned i = 0; i < c->hist.files && absent; i++)
+		c->hist.file[i].given_up |= c->hist.file[i].ino == v[0];
+}
+
 static void on_left(struct cluster *c, const uint64_t v[4])
 {
 	check_wire_left(c, v[0], (server_id_t)v[1], v[2] >= LEVEL_DELETIONS);
@@ -80,7 +93,7 @@ static const struct probe probes[] = {
 	{"write.ahead", RARE_AHEAD, NULL},
 	{"doubt.file", RARE_DOUBTED_FILE, NULL},
 	{"catalog.accept_loss", RARE_LOSS_ACCEPTED, NULL},
-	{"recovery.accepts", RARE_RECOVERY_ACCEPTS, NULL},
+	{"recovery.accepts", RARE_RECOVERY_ACCEPTS, on_accepts},
 	{"catalog.drop_quorums", RARE_QUORUMS_DROPPED, NULL},
 };
 
