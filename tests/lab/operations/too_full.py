@@ -123,7 +123,8 @@ def recovery(cluster):
     run(["mount", "-o", "loop", f"{cluster.root}/large.img", place])
     start_core(full)
     expect(reading.result(60) == data, "the file has other bytes")
-    wait_for("the problem to end", lambda: not checks(cluster, "stall-recovery"), 10, 0.3)
+    start_core(dead)    # while a replica lags, the leader sees the end of a recovery only after 30 s
+    wait_for("the problem to end", lambda: not checks(cluster, "stall-recovery"), 60, 0.3)
     full.stop()
     run(["umount", place])
 
