@@ -381,8 +381,10 @@ void rec_decide(struct recovery *r)
 	for (struct rec_server *s = r->server; s < r->server + r->servers; s++)
 		if (r->f->v->now < peer_get(r->f->v, s->id)->left_out_until && rec_can_do_without(r, s))
 			s->state = REC_BLANK;
-	if (rec_lists_lack(r))
+	if (rec_lists_lack(r)) {
+		rec_consider(r); /* those that are asked again may never answer */
 		return;
+	}
 	r->phase = REC_COPY;
 	r->turn.fire = on_turn;
 	rec_progress(r);
