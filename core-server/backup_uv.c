@@ -124,6 +124,21 @@ static bool is_news(const struct core_backups *b, const struct msg_backup_reply 
 	return r->time_ms > b->stock.newest.time_ms || r->index > b->stock.newest.index;
 }
 
+/* A session outlasts its catalog for a while. So an image from an earlier entry than the newest here is taken
+ * only once the session has been renewed after such an offer. */
+static bool is_of_session(struct core_backups *b, const struct msg_backup_reply *r)
+{
+	const nsec_t valid_until = session_valid_until(b->server->session);
+
+	if (r->index >= b->stock.newest.index) {
+		b->went_back = 0;
+		return true;
+	}
+	if (!b->went_back)
+		b->went_back = valid_until;
+	return valid_until > b->went_back;
+}
+
 void core_backups_recv(struct core_backups *b, const struct msg *m)
 {
 	const struct msg_backup_reply *r = &m->backup_reply;
@@ -138,7 +153,7 @@ void core_backups_recv(struct core_backups *b, const struct msg *m)
 			write_part(b, m->payload);
 		else
 			give_up(b);
-	} else if (r->status == STATUS_OK && r->time_ms && is_news(b, r)) {
+	} else if (r->status == STATUS_OK && r->time_ms && is_of_session(b, r) && is_news(b, r)) {
 		b->image = (struct backup){r->time_ms, r->index, r->bytes};
 		b->began = now;
 		ask(b, b->hint, now);
