@@ -58,6 +58,8 @@ static int take(struct client *cl, struct nfs_call *c)
 			return client_nfs_verify(cl, f, res->write.verifier, false);
 		return 0;
 	case NFS3_PROC_commit:
+		if (!f->wrote) /* the server has no handle for it that a loss meanwhile could have failed */
+			cl->c->hist.op[cl->op].opened = history_stamp(&cl->c->hist);
 		return client_nfs_verify(cl, f, res->commit.verifier, true);
 	case NFS3_PROC_getattr:
 		cl->req.attr.size = res->getattr.attr.size;
