@@ -20,7 +20,7 @@ struct core_backups {
 	struct backup image;  /* being fetched; time_ms 0: none */
 	uint64_t off;
 	nsec_t began;
-	nsec_t went_back;     /* the session's end when an image from an earlier entry was first offered; 0: none */
+	nsec_t went_back;     /* the session's end at the first offer of an earlier entry's image; 0: none */
 
 	bool busy;            /* the rest, and `image`, belong to a worker thread */
 	uv_work_t work;
