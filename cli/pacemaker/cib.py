@@ -87,6 +87,12 @@ def preference(guest: str, host: str, score: str) -> Element:
     return Element("rsc_location", id=f"{resource_id(guest)}-migrates", rsc=resource_id(guest), node=host, score=score)
 
 
+def migration_sources(cib: Element, guest: str) -> set[str]:
+    """The hosts whose history has a migration of the guest."""
+    record = f".//lrm_resource[@id='{resource_id(guest)}']/lrm_rsc_op[@operation='migrate_to']"
+    return {node.get("uname", "") for node in cib.findall("status/node_state") if node.find(record) is not None}
+
+
 def preference_of(cib: Element, guest: str) -> Element | None:
     return cib.find(f"configuration/constraints/rsc_location[@id='{resource_id(guest)}-migrates']")
 

@@ -74,6 +74,9 @@ class State:
         return Node(node.get("online") == "true", "true" in (node.get("standby"), node.get("maintenance")),
                     node.get("shutdown") == "true", None if attribute is None else attribute.get("value"))
 
+    def online(self) -> set[str]:
+        return {name for name, node in self.nodes.items() if node.online}
+
     def option(self, name: str) -> bool:
         return self.root.find(f"summary/cluster_options[@{name}='true']") is not None
 

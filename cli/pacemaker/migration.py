@@ -6,7 +6,7 @@
      and restarts it if this host dies.
   3. The guest leaves. While the file is locked, the agent's monitor does not report that.
   4. The worker makes the preference binding. Pacemaker's own migration then finds nothing left to do, and takes a second.
-  5. The worker removes the preference.
+  5. The worker removes the preference, and Pacemaker's record of the migration.
 
 The worker cancels the migration when its standard input closes, or when the target is lost. If it is killed after step 3, the
 guest's lock fails each start but that on the target, which finds the guest running. The service then removes the preference."""
@@ -36,6 +36,7 @@ SLIGHT, BINDING = "50", "INFINITY"  # a guest's stickiness is 100
 HAND_OVER_SECONDS = 1500            # Pacemaker may first have to finish a migration of its own
 CANCEL_SECONDS = 15
 LOOK_SECONDS = 2
+PROBE_SECONDS = 30
 NOT_RUNNING = 7                     # an exit code of the agent
 
 
@@ -138,6 +139,16 @@ def prefer(wish: Element) -> None:
     crm.change(wish, "--modify", "--allow-create", "--scope", "constraints")
 
 
+def forget_migration(guest: str) -> None:
+    """If the target leaves the cluster and rejoins, only the source's half of the record is left. Pacemaker 3 takes that for a
+    migration that has failed, and reboots the guest."""
+    crm.probe_again(guest)
+    deadline = time.monotonic() + PROBE_SECONDS
+    while time.monotonic() < deadline and (cib.migration_sources(crm.query(), guest) & crm.State().online()
+                                           or not crm.State().resource(guest).started):
+        time.sleep(0.5)
+
+
 def move(guest: str, target: str) -> None:
     here, wish = crm.this_host(), cib.preference(guest, target, SLIGHT)
     with locked(guest):
@@ -155,7 +166,10 @@ def move(guest: str, target: str) -> None:
                 arrived, why = False, str(e)
         finally:
             crm.remove_constraint(wish)
-    if not arrived:
+    if arrived:
+        with contextlib.suppress(Refusal):      # the service tries again
+            forget_migration(guest)
+    else:
         crm.probe_again(guest)
     if not arrived or why:
         raise Refusal(f"{guest} has left {here}, but may have been stopped or restarted: see distcloud ha status. {why}".strip())
@@ -172,6 +186,19 @@ def remove_stale_preferences() -> None:
             has_settled = resource.started and resource.host == here
             if wish is not None and has_settled and (wish.get("node") == here or wish.get("score") == BINDING):
                 crm.remove_constraint(wish)
+
+
+def forget_other_migrations() -> None:
+    """Those by which Pacemaker itself has brought guests here."""
+    now = crm.query()
+    for guest in cib.definitions(now):
+        if not cib.migration_sources(now, guest) or cib.preference_of(now, guest) is not None:
+            continue
+        state = crm.State()
+        resource = state.resource(guest)
+        if resource.started and resource.host == crm.this_host() and cib.migration_sources(now, guest) & state.online():
+            with contextlib.suppress(Refusal), locked(guest):
+                crm.probe_again(guest)
 
 
 # --- the command ---

@@ -49,6 +49,7 @@ def watch() -> None:
     DIRECTORY.mkdir(exist_ok=True)
     with contextlib.suppress(Refusal):
         migration.remove_stale_preferences()
+        migration.forget_other_migrations()
     if any(map(has_checked, hosts_to_defer_to())):
         CHECKED.unlink(missing_ok=True)
         tell("")

@@ -60,8 +60,14 @@ def short_cut(ha):
 
 
 def corosync_dies(ha):
-    host = ha.together()
-    other = next(other for other in ha.sites.hosts if other is not host)
+    """On the host to which both guests have just migrated, one of them by Pacemaker's own means."""
+    other = ha.together()
+    host = next(host for host in ha.sites.hosts if host is not other)
+    with ha.restarts(f"Pacemaker migrates web to {host.name}"):
+        host.run(f"crm_resource --resource web --move --node {host.name}; crm_resource --wait; crm_resource --resource web --clear",
+                 seconds=SECONDS)
+    ha.move_to(host)
+    wait_for("the migrations to be forgotten", lambda: 'operation="migrate_to"' not in host.run("cibadmin --query"), SECONDS, 2)
     with ha.restarts("corosync dies, and cannot start until the fence agent has said no (H2)"):
         other.run("stonith_admin --cleanup --history '*'")
         host.run("chmod -x /usr/sbin/corosync; systemctl kill --signal=KILL corosync")
