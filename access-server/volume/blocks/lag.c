@@ -150,11 +150,13 @@ static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 	return stale_add(&f->blocks.stale, first, last, i, allowed);
 }
 
-/* True if the newest map takes blocks from that server: it is drained, or its site has a further disk. */
-static bool gets_relief(const struct file *f, const struct map_server *full)
+bool lag_gets_relief(const struct file *f, server_id_t id)
 {
 	const struct map *newest = f->v->rpc.newest;
+	const struct map_server *full = map_find_server(f->blocks.map, id);
 
+	if (!newest || f->v->env->levels.cluster < LEVEL_MOVE_REFUSED)
+		return false;
 	for (const struct map_server *s = newest->server; s < newest->server + newest->servers; s++)
 		if (s->site == full->site && !map_find_server(f->blocks.map, s->id))
 			return true;
@@ -172,8 +174,8 @@ static bool only_move_helps(struct file *f, server_id_t missing)
 		return false;
 	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
 		if (s->id != missing && slots_in_site(f->blocks.site, s->site) & marks_partly_behind(&marks) &&
-		    peer_get(f->v, s->id)->full_until && gets_relief(f, s))
-			return f->v->env->levels.cluster >= LEVEL_MOVE_REFUSED;
+		    peer_get(f->v, s->id)->full_until && lag_gets_relief(f, s->id))
+			return true;
 	return false;
 }
 

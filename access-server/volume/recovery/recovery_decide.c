@@ -211,8 +211,10 @@ static bool on_full(struct recovery *r, const struct rec_block *rb, unsigned slo
 		recovery_fail(r->f);
 		return false;
 	}
-	if (copy_missing(r, rb) && slots_full(r, rb) >> target(r, rb) & 1) /* there is no other choice */
+	if (copy_missing(r, rb) && slots_full(r, rb) >> target(r, rb) & 1) { /* there is no other choice */
 		v->recovery.no_space = (typeof(v->recovery.no_space)){r->f->ino, rb->server[slot], v->now};
+		rec_list_winners(r, rb, slot);
+	}
 	r->retry.fire = on_retry;
 	timer_set_sooner(v, &r->retry, v->now + FULL_PAUSE);
 	return true;

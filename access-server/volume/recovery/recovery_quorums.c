@@ -8,6 +8,9 @@
  * A restore may list one of three sites alone. Its blocks are closed on two all the same, unless a copy fails:
  * a bad page of the one could not be read, although the stale replicas have it (trap A19).
  *
+ * A block that only a full disk could take is closed where it is, once those replicas are listed. That makes
+ * the file depend on them, so it waits until a move can help (trap B18).
+ *
  * While some blocks wait, no missing server can be resynced. So a partial recovery closes only on quorums that
  * confirm flushes: writes to its blocks could never end otherwise. */
 #include "access-server/volume/recovery/recovery_run.h"
@@ -86,6 +89,18 @@ void rec_copy_failed(struct recovery *r)
 	r->copy_failed = true;
 	if (r->only_usual)
 		r->f->recovery.closes = file_listed(r->f);
+}
+
+void rec_list_winners(struct recovery *r, const struct rec_block *rb, unsigned full)
+{
+	struct file *f = r->f;
+
+	if (rec_partial(r) || !lag_gets_relief(f, rb->server[full]))
+		return;
+	if (slots_contain(rb->good, file_listed(f)))
+		f->recovery.closes = file_listed(f);
+	else
+		quorums_add(f, slot_set(rb->good), 0);
 }
 
 bool rec_widens(struct recovery *r)

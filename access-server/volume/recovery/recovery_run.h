@@ -123,6 +123,8 @@ bool rec_some_wait(struct recovery *r, bool closed);
 bool rec_widens(struct recovery *r);
 /* True if the others that count can decide and close every block. Before the decision, and after it. */
 bool rec_can_do_without(struct recovery *r, struct rec_server *s);
+/* A block cannot be copied to that slot. If a move would help, the replicas that have it become a quorum. */
+void rec_list_winners(struct recovery *r, const struct rec_block *rb, unsigned full);
 void rec_copy_failed(struct recovery *r); /* fewer replicas may be enough afterwards */
 
 /* --- recovery_log.c --- */

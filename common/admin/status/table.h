@@ -381,8 +381,8 @@
 	  .seen_by = SEEN_BY_ACCESS, .by_leader = true, .only_first = true) \
 	X(STALL_RECOVERY, "stall-recovery", ERROR, DATA, \
 	  "the recovery of {name} makes no progress: {server} has no space for it", \
-	  "start any core server that is down; otherwise enlarge that disk, or copy it to a larger one, " \
-	  "and raise its capacity if that is set; or delete files and run distcloud trash purge", \
+	  "start any core server that is down; otherwise add space in its site with distcloud disk " \
+	  "{detail} DIRECTORY, or delete files and run distcloud trash purge", \
 	  .causes = EFFECT_RECOVERIES, .rank = -7, .seen_by = SEEN_BY_ACCESS, .by_leader = true, \
 	  .only_first = true) \
 	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \

@@ -4,6 +4,7 @@
 usage: too_full.py BINDIR DIRECTORY room|rebuild|recovery
 """
 
+import contextlib
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -99,8 +100,8 @@ def mount_disk(image, size, path):
 
 
 def recovery(cluster):
-    """One disk is full, a second one dies, and then the writer. Its file can neither be recovered nor move. Status names the
-    full disk, and a reader gets every byte once that is copied to a larger one."""
+    """One disk is full, a second one dies, and then the writer. Its recovery has to copy to the full disk, and status names
+    that. With a further disk a reader gets every byte. Later the full disk is copied to a larger one, as the manual says."""
     full, dead, _ = cluster.of("core")
     mount_disk(f"{cluster.root}/small.img", "200M", place := f"{cluster.root}/disk")
     full.directory = f"{place}/core"
@@ -112,19 +113,26 @@ def recovery(cluster):
     dead.kill()
     cluster.of("access", full.site)[0].kill()
     reading = ThreadPoolExecutor().submit(read_direct, cluster.mount(cluster.sites[2]) + "/import")
-    wait_check(cluster, "stall-recovery", "/import", f"core server {full.id} ", "copy it to a larger one")
-    expect("copy it to a larger one" in says(cluster, "status", well=1), "status hides the remedy")
+    wait_check(cluster, "stall-recovery", "/import", f"core server {full.id} ", "distcloud disk add")
+    expect("distcloud disk add" in says(cluster, "status", well=1), "status hides the remedy")
     expect(not reading.done(), "the reader does not wait")
+    add_large_disk(cluster, full.site)
+    expect(reading.result(60) == data, "the file has other bytes")
 
+    with contextlib.suppress(OSError):
+        os.close(held)
     full.stop()
     mount_disk(f"{cluster.root}/large.img", "1G", new := f"{cluster.root}/new")
     run(["cp", "-a", "--sparse=never", f"{place}/.", new])
     run(["umount", place, new])
     run(["mount", "-o", "loop", f"{cluster.root}/large.img", place])
     start_core(full)
-    expect(reading.result(60) == data, "the file has other bytes")
-    start_core(dead)    # while a replica lags, the leader sees the end of a recovery only after 30 s
-    wait_for("the problem to end", lambda: not checks(cluster, "stall-recovery"), 60, 0.3)
+    start_core(dead)
+    cluster.of("access", full.site)[0].start()
+    cluster.wait_healthy(90)
+    for core in cluster.of("core", cluster.sites[2]):
+        core.kill()
+    compare(cluster, "/import", data, [dead.site])
     full.stop()
     run(["umount", place])
 

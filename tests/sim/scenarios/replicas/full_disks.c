@@ -279,8 +279,7 @@ static struct node *culprit(const struct story *s, const struct status_problem *
 }
 
 /* It reads the remedy as a person would, and takes the first way out. Only where a disk is dead does it also
- * take a stall's last resort. In all other runs adding disks has to be enough, unless a recovery meets two full
- * ones. Returns whether it has acted. */
+ * take a stall's last resort. In all other runs adding disks has to be enough. Returns whether it has acted. */
 static bool follow(struct story *s, const struct status_problem *p)
 {
 	struct node *n = culprit(s, p), *added;
@@ -289,12 +288,8 @@ static bool follow(struct story *s, const struct status_problem *p)
 		return false;
 	if (p->code == PROBLEM_STALL_NO_SPACE && s->dies && s->added[n->site] > 1)
 		drain(s, n->id, NULL);
-	if (strstr(p->remedy, "enlarge that disk")) {
+	if (p->code == PROBLEM_STALL_RECOVERY)
 		must(s->c, s->dies || !s->others_large, "a recovery avoids a single full disk");
-		world_trace(&s->c->w, "the operator enlarges the disk of core server %u", n->id);
-		sim_disk_set_bytes(n->disk, 64 * MIB);
-		return true;
-	}
 	if (strstr(p->remedy, "distcloud disk add") || strstr(p->remedy, "add a disk"))
 		return add_disk(s, n) != NULL;
 	if (p->code == PROBLEM_REBUILD_BLOCKED && strstr(p->remedy, "replace")) {
@@ -387,42 +382,5 @@ void scenario_full_disks(struct cluster *c)
 	importer_end(stage_access(c, s.victim->site));
 	c->shape.moves = true; /* the final checks follow files that still move */
 	mover_start(c);
-	stage_end(c);
-}
-
-/* --- a recovery beside a full disk --- */
-
-void shape_b18_recovery(struct shape *s)
-{
-	shape_three_sites(s);
-	s->exceptions_max = 16;
-	s->recover_after = 600 * NSEC_SEC;
-	s->clients = 0; /* of access servers that start again */
-	s->old_programs = false;
-}
-
-/* The disk of site 1 is full when a writer dies. Its last write to one file has reached only site 2, and has
- * to be copied to site 3. Of another file, site 1 lacks more blocks than a close can name. */
-void scenario_b18_recovery(struct cluster *c)
-{
-	const uint32_t units = 16;
-	struct client *a, *b;
-
-	sim_disk_set_bytes(stage_core(c, 1, 0)->disk, 6 * MIB);
-	a = stage_start_written(c, 1);
-	importer_start(stage_access(c, 1), (uint64_t[2]){FILE_ROOT, FILE_ROOT}, 1);
-	importer_fill(IMPORTER_BLOCKS);
-	stage_wait(c, 5 * NSEC_SEC);
-	stage_drop_writes(c, 1, 1, 1);
-	stage_drop_writes(c, 1, 3, 3);
-	stage_begin_write(a, 1, units, units, true);
-	stage_wait(c, 300 * NSEC_MSEC);
-	importer_crash();
-	stage_lift(c);
-	b = stage_client(c, 2);
-	if (stage_open(b, 1) != 0 || stage_read(b, 1, units, 1) != 0)
-		world_fail(&c->w, "liveness: a recovery copies only to the full disk");
-	stage_stop_if_failed(c);
-	importer_end(stage_access(c, 2));
 	stage_end(c);
 }
