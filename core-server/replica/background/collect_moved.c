@@ -7,9 +7,9 @@
  * this block is good already. It asks for a seal first, so:
  * - it is over if the seal rose since the catalog was asked;
  * - while the file is held in the epoch of the seal, only what this server knows to have met with writes
- *   alone in that epoch is touched (only_written). A full disk cannot wait for the end of that epoch. If the
- *   catalog says that no later map exists, no seal before the question was for a move, so only one after it
- *   counts (trap B18);
+ *   alone in that epoch is touched (only_written). A restart forgets that, and a guest's epoch may last for
+ *   months. If the catalog says that no later map exists, no seal before the question was for a move, so only
+ *   one after it counts (trap B18);
  * - a seal waits for every drop under way, and none begins behind it.
  * Before the first drop the record names the map, so that nobody is answered who goes by an older one.
  *

@@ -364,15 +364,15 @@ static bool inherits(const struct catalog *c, const struct map *by, const struct
  *
  * Nothing goes while a replica lags, unless the asker inherits from a drained server. If that one is dead the
  * lag ends only with the move, which may need the space. So may the repair, if the asker is `full` and keeps a
- * part of the file. If no later map exists, nobody can be creating a replica there, and the answer says so by
- * naming 0 as the newest map (trap B18). */
+ * part of the file (trap B18). If it keeps one and no later map exists, nobody can be creating a replica there,
+ * and the answer says so by naming 0 as the newest map. */
 bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, bool full, uint8_t *answer)
 {
 	const uint64_t seal = get_u64le(asked + 8), tidy = get_u64le(asked + 16);
 	const struct map *by;
 	struct inode i;
 	unsigned now, next;
-	bool held, moves;
+	bool held, moves, keeps;
 
 	if (!inode_load(c, get_u64le(asked), &i) || !inode_is(&i, S_IFREG) ||
 	    i.flags & (INO_UNCLEAN | INO_RECOVER) || inode_flagged(&i))
@@ -383,13 +383,13 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	held = i.epoch == seal && i.holder != 0;
 	const struct sites sites = sites_of(&i);
 
-	full = full && replica_at(c->map, asker, &sites) < SLOTS && catalog_level(c) >= LEVEL_MOVE_REFUSED;
-	if (i.flags & INO_STALE && !full && !inherits(c, by, &sites, asker))
+	keeps = replica_at(c->map, asker, &sites) < SLOTS && catalog_level(c) >= LEVEL_MOVE_REFUSED;
+	if (i.flags & INO_STALE && !(full && keeps) && !inherits(c, by, &sites, asker))
 		return false;
 	now = replica_at(by, asker, &sites);
 	moves = inode_in_use(c, &i);
 	next = moves ? replica_at(c->map, asker, &sites) : now;
-	const uint64_t newest = full && i.map == c->meta.map ? 0 : moves ? c->meta.map : i.map;
+	const uint64_t newest = keeps && i.map == c->meta.map ? 0 : moves ? c->meta.map : i.map;
 
 	if (now == SLOTS && next == SLOTS) {
 		put_answer(answer, &i, newest, Q_FILES_LEFT, now);
