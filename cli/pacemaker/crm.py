@@ -34,6 +34,14 @@ def probe_again(guest: str) -> None:
     run("crm_resource", "--refresh", "--resource", cib.resource_id(guest), well=(0, NO_SUCH_RESOURCE))
 
 
+def is_idle() -> bool:
+    """Pacemaker runs no action, and has no host to fence."""
+    root = State().root
+    controller = root.find("summary/current_dc[@name]")
+    return (controller is not None and root.find("nodes/node[@unclean='true']") is None
+            and "S_IDLE" in ask("crmadmin", "--status", controller.attrib["name"]))
+
+
 def this_host() -> str:
     return ask("crm_node", "--name").strip()
 

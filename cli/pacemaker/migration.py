@@ -142,8 +142,12 @@ def prefer(wish: Element) -> None:
 def forget_migration(guest: str) -> None:
     """If the target leaves the cluster and rejoins, only the source's half of the record is left. Pacemaker 3 takes that for a
     migration that has failed, and reboots the guest."""
-    crm.probe_again(guest)
     deadline = time.monotonic() + PROBE_SECONDS
+    while not crm.is_idle():    # the probes would wait for its other actions, and until then the guest would show as off
+        if time.monotonic() > deadline - PROBE_SECONDS / 2:
+            return
+        time.sleep(0.5)
+    crm.probe_again(guest)
     while time.monotonic() < deadline and (cib.migration_sources(crm.query(), guest) & crm.State().online()
                                            or not crm.State().resource(guest).started):
         time.sleep(0.5)
@@ -198,7 +202,7 @@ def forget_other_migrations() -> None:
         resource = state.resource(guest)
         if resource.started and resource.host == crm.this_host() and cib.migration_sources(now, guest) & state.online():
             with contextlib.suppress(Refusal), locked(guest):
-                crm.probe_again(guest)
+                forget_migration(guest)
 
 
 # --- the command ---
