@@ -130,13 +130,13 @@ static bool is_of_session(struct core_backups *b, const struct msg_backup_reply 
 {
 	const nsec_t valid_until = session_valid_until(b->server->session);
 
-	if (r->index >= b->stock.newest.index) {
+	if (r->index >= b->stock.newest.index || (b->went_back && valid_until > b->went_back)) {
 		b->went_back = 0;
 		return true;
 	}
 	if (!b->went_back)
 		b->went_back = valid_until;
-	return valid_until > b->went_back;
+	return false;
 }
 
 void core_backups_recv(struct core_backups *b, const struct msg *m)
@@ -153,7 +153,7 @@ void core_backups_recv(struct core_backups *b, const struct msg *m)
 			write_part(b, m->payload);
 		else
 			give_up(b);
-	} else if (r->status == STATUS_OK && r->time_ms && is_of_session(b, r) && is_news(b, r)) {
+	} else if (r->status == STATUS_OK && r->time_ms && is_news(b, r) && is_of_session(b, r)) {
 		b->image = (struct backup){r->time_ms, r->index, r->bytes};
 		b->began = now;
 		ask(b, b->hint, now);
