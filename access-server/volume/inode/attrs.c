@@ -111,6 +111,7 @@ void attr_set_times(struct file *f, const struct vol_req *req)
 		f->inode.current.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
 	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
 	f->inode.times_set = true;
+	writer_mark_recovery(f, false);
 	attr_dirty(f, false);
 }
 
@@ -123,6 +124,8 @@ void attr_restore_times(struct file *f, const struct sizes *s, bool set)
 		return;
 	*now = (struct sizes){now->size, s->atime, s->mtime, s->ctime};
 	f->inode.times_set |= set;
+	if (set)
+		writer_mark_recovery(f, false);
 	attr_dirty(f, false);
 }
 

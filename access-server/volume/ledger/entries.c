@@ -34,6 +34,7 @@ void entry_new(struct file *f, struct vol_req *req, struct row_entry head, struc
 {
 	struct ledger *l = f->v->config.ledger;
 
+	writer_mark_recovery(f, false);
 	if (!l || req->flags & VOL_F_REPLAY)
 		return;
 	CHECK(f->ledger.row && !f->ledger.inherited && !f->ledger.unapplied);

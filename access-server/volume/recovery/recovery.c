@@ -312,6 +312,7 @@ void recovery_apply(struct recovery *r)
 	usage_set(f, f->recovery.partial ? MAX(pages, f->inode.catalog.pages) : pages);
 	if (!f->recovery.partial && !rec_left(r, 0))
 		blocks_all_known(f);
+	writer_mark_recovery(f, r->met_full);
 	rec_log_replay(r);
 	HASH_ITER(hh, r->blocks, rb, next)
 		if (!rb->waits && !f->recovery.log_waits && !rb->holes && rb->no < BLOCK_LOG &&
@@ -620,6 +621,7 @@ static void rec_close(struct recovery *r)
 		wait_as_whole(r);
 		return;
 	}
+	rec_leave_sources(r);
 	r->phase = REC_CLOSE;
 	TRACE("recovery.close file epoch size missing", r->f->ino, r->f->lease.epoch, r->attr.size,
 	      servers_missing(r));
@@ -753,6 +755,7 @@ void recovery_lease_ends(struct file *f)
 {
 	f->recovery.accepted = false;
 	recovery_abort(f);
+	writer_mark_recovery(f, false);
 	f->recovery.partial = false;
 	f->recovery.log_waits = LOG_WAITS_NOT;
 }

@@ -143,11 +143,21 @@ static void count_exceptions(struct recovery *r, struct rec_block *rb)
 	}
 }
 
+/* Those of the slots that the recovery is going to close. */
+static unsigned to_close(struct recovery *r, const struct rec_block *rb, unsigned slots)
+{
+	for (unsigned i = 0; r->met_full && i < SLOTS; i++)
+		if (slots >> i & 1 && rec_server(r, rb->server[i])->only_source)
+			slots &= ~(1u << i);
+	return slots;
+}
+
 static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 {
 	if (rb->waits)
 		return false;
-	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, takers(rb)));
+	return to_close(r, rb, rb->must & ~rb->good) ||
+	       (!rec_holds(r->f, to_close(r, rb, rb->good)) && rec_holds(r->f, to_close(r, rb, takers(rb))));
 }
 
 /* The slots whose servers have refused their last copy for lack of space. */
@@ -163,17 +173,17 @@ static unsigned slots_full(struct recovery *r, const struct rec_block *rb)
 /* A slot that completes a quorum, or else any of a quorum that is here. */
 static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
-	const unsigned full = slots_full(r, rb);
-	unsigned lacking = takers(rb) & ~rb->good;
+	const unsigned full = slots_full(r, rb), good = to_close(r, rb, rb->good);
+	unsigned lacking = to_close(r, rb, takers(rb)) & ~good;
 
-	if (rb->must & ~rb->good)
-		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
+	if (rb->must & lacking)
+		return (unsigned)__builtin_ctz(rb->must & lacking);
 	if (lacking & rb->unreadable) /* another one may have the last readable page */
 		return (unsigned)__builtin_ctz(lacking & rb->unreadable);
-	if (rec_holds(r->f, rb->good | (lacking & ~full)))
+	if (rec_holds(r->f, good | (lacking & ~full)))
 		lacking &= ~full;
 	for (unsigned to = 0; to < SLOTS; to++)
-		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
+		if ((lacking >> to & 1) && rec_holds(r->f, good | 1u << to))
 			return to;
 	CHECK(lacking);
 	return (unsigned)__builtin_ctz(lacking);
@@ -206,6 +216,7 @@ static bool on_full(struct recovery *r, const struct rec_block *rb, unsigned slo
 {
 	struct volume *v = r->f->v;
 
+	r->met_full = true;
 	if (rb->must >> slot & 1 && rec_can_do_without(r, rec_server(r, rb->server[slot]))) {
 		peer_get(v, rb->server[slot])->left_out_until = v->now + LEFT_OUT_FOR;
 		recovery_fail(r->f);
@@ -213,7 +224,10 @@ static bool on_full(struct recovery *r, const struct rec_block *rb, unsigned slo
 	}
 	if (copy_missing(r, rb) && slots_full(r, rb) >> target(r, rb) & 1) { /* there is no other choice */
 		v->recovery.no_space = (typeof(v->recovery.no_space)){r->f->ino, rb->server[slot], v->now};
-		rec_list_winners(r, rb, slot);
+		if (rb->must >> slot & 1)
+			rec_list_others(r, rec_server(r, rb->server[slot]));
+		else
+			rec_list_winners(r, to_close(r, rb, rb->good), rb->server[slot]);
 	}
 	r->retry.fire = on_retry;
 	timer_set_sooner(v, &r->retry, v->now + FULL_PAUSE);
@@ -293,7 +307,7 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	c->may_lose |= r->f->recovery.accept && !(rb->left & ~rb->good);
 	c->passed_over = (uint8_t)rb->unreadable;
 	c->completes_quorum = !r->only_usual || !slots_contain(rb->good, file_listed(r->f));
-	c->completes_quorum &= !rec_holds(r->f, rb->good);
+	c->completes_quorum &= !rec_holds(r->f, to_close(r, rb, rb->good));
 	if (rb->no == BLOCK_LOG) /* reading it fails then */
 		c->may_lose = r->f->recovery.accept;
 	if (rb->no == BLOCK_LOG && c->may_lose) /* the operator has given up those that are away */

@@ -91,16 +91,50 @@ void rec_copy_failed(struct recovery *r)
 		r->f->recovery.closes = file_listed(r->f);
 }
 
-void rec_list_winners(struct recovery *r, const struct rec_block *rb, unsigned full)
+/* True once the catalog lists a quorum within each of these sets. */
+static bool close_on(struct recovery *r, slot_sets_t sets, server_id_t full)
 {
 	struct file *f = r->f;
+	const slot_sets_t lacking = slot_sets_lacking(sets, 0, file_listed(f));
 
-	if (rec_partial(r) || !lag_gets_relief(f, rb->server[full]))
-		return;
-	if (slots_contain(rb->good, file_listed(f)))
-		f->recovery.closes = file_listed(f);
+	if (sets & slot_set(0) || rec_partial(r) || !lag_gets_relief(f, full))
+		return false;
+	if (lacking)
+		quorums_add(f, lacking, 0);
 	else
-		quorums_add(f, slot_set(rb->good), 0);
+		f->recovery.closes = file_listed(f);
+	return !lacking;
+}
+
+void rec_list_winners(struct recovery *r, unsigned slots, server_id_t full)
+{
+	(void)close_on(r, slot_set(slots), full);
+}
+
+static bool is_not_to_close(const void *r, server_id_t id)
+{
+	return does_not_count(r, id) || find(r, id)->only_source;
+}
+
+void rec_list_others(struct recovery *r, struct rec_server *full)
+{
+	slot_sets_t left;
+
+	if (full->state != REC_READY || full->only_source)
+		return;
+	full->only_source = true;
+	left = slots_left(file_layout(r->f), is_not_to_close, r);
+	full->only_source = close_on(r, left, full->id);
+}
+
+void rec_leave_sources(struct recovery *r)
+{
+	for (struct rec_server *s = r->server; s < r->server + r->servers; s++) {
+		if (!s->only_source)
+			continue;
+		s->state = REC_BLANK;
+		r->f->recovery.meets = 0; /* the decision has met them */
+	}
 }
 
 bool rec_widens(struct recovery *r)

@@ -42,6 +42,7 @@ struct rec_server {
 	uint8_t *these;         /* blocks that it left out and another server did not, 8 bytes each */
 	unsigned these_n, these_max, these_told;
 	unsigned excepts;       /* how many blocks differ from the winner there */
+	bool only_source;       /* it is full, and too many do: it gets no copy, and is not closed */
 	struct rpc *rpc;
 };
 
@@ -79,6 +80,7 @@ struct recovery {
 	unsigned copying;
 	struct vol_timer retry;     /* no copy begins until then, since a full server has refused one */
 	bool copy_failed;           /* since the last progress */
+	bool met_full;              /* a server has refused a copy for lack of space */
 	bool only_usual;            /* it tries to close on the usual quorums, though more may be listed */
 	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
 	struct vol_timer widen;     /* looks again whether the servers that are here need another quorum, */
@@ -123,8 +125,11 @@ bool rec_some_wait(struct recovery *r, bool closed);
 bool rec_widens(struct recovery *r);
 /* True if the others that count can decide and close every block. Before the decision, and after it. */
 bool rec_can_do_without(struct recovery *r, struct rec_server *s);
-/* A block cannot be copied to that slot. If a move would help, the replicas that have it become a quorum. */
-void rec_list_winners(struct recovery *r, const struct rec_block *rb, unsigned full);
+/* A block cannot be copied to that server. If a move would help, the `slots` that have it become a quorum. */
+void rec_list_winners(struct recovery *r, unsigned slots, server_id_t full);
+/* The same if it lacks more blocks than a close can name: the others become quorums. It is only a source. */
+void rec_list_others(struct recovery *r, struct rec_server *full);
+void rec_leave_sources(struct recovery *r); /* every block is decided and copied: they count no more */
 void rec_copy_failed(struct recovery *r); /* fewer replicas may be enough afterwards */
 
 /* --- recovery_log.c --- */

@@ -221,7 +221,8 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	if (slots_are_four(file.site) && part_suffices(h, i, &file))
 		return true;
 	if (!i->unclean && !i->holder)
-		return slots_left(l, is_down, h) == slot_set(slots_used(file.site));
+		return slots_left(l, is_down, h) == slot_set(slots_used(file.site)) ||
+		       (sites_distinct(file.site) && part_suffices(h, i, &file));
 	if (loss_is_accepted(h, i->fields.ino))
 		return true;
 	return slot_sets_meet(slots_left(l, is_down, h), file.quorums) &&

@@ -64,7 +64,7 @@ void shape_full_disks(struct shape *s)
 	s->four_copies = l->four_copies;
 	s->session_timeout = 2 * NSEC_SEC;
 	s->recover_after = NSEC_SEC;
-	s->exceptions_max = s->seed / ARRAY_LEN(layouts) % 2 ? 2 : 0; /* a server then lags as a whole */
+	s->exceptions_max = s->seed / ARRAY_LEN(layouts) / 2 % 2 ? 2 : 0; /* a server then lags as a whole */
 	s->moves = false;
 	s->follow = 0;
 	for (unsigned i = 0; i < SMALL_SITES; i++) {

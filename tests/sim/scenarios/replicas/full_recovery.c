@@ -43,7 +43,7 @@ void shape_b18_only_source(struct shape *s)
 {
 	shape_b18_recovery(s);
 	s->cores_per_site = 2;
-	s->exceptions_max = 0;
+	s->exceptions_max = s->seed % 2 ? 0 : 16;
 	s->recover_after = NSEC_SEC;
 }
 
@@ -62,7 +62,7 @@ void scenario_b18_only_source(struct cluster *c)
 	importer_fill(IMPORTER_BLOCKS);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "the file is written");
 	stage_drop_writes(c, 3, 1, 2);
-	stage_begin_write(a, 1, units, units, true);
+	stage_begin_write(a, 1, units, units - 1, true); /* a recovery writes zeros behind it */
 	stage_wait(c, 300 * NSEC_MSEC);
 	node_crash(stage_core(c, 2, 0), true);
 	importer_crash();
@@ -78,13 +78,16 @@ void scenario_b18_only_source(struct cluster *c)
 	stage_core(c, 1, 1)->later = false;
 	node_start(stage_core(c, 1, 1));
 	must(c, stage_finish(b, STAGE_OP_MAX) == 0 && stage_value(b) != 0, "a further disk ends the recovery");
+	a = stage_client(c, 2);
+	stage_expect(c, stage_open(a, 1) == 0, "another host opens the file");
+	stage_begin_read(a, 1, units, 1);
+	must(c, stage_finish(a, 2 * NSEC_SEC) == 0, "the first one can give it back");
+	importer_end(stage_access(c, 2));
 
 	stage_lose_site(c, 3);
 	node_start(stage_core(c, 2, 0));
-	a = stage_client(c, 2);
+	a = stage_client(c, 1);
 	if (stage_open(a, 1) == 0)
 		(void)stage_read(a, 1, units, 1); /* it waits; the history would show an older value */
-	node_start(stage_core(c, 3, 0));
-	importer_end(stage_access(c, 2));
 	stage_end(c);
 }
