@@ -123,10 +123,19 @@ static void watch_partial(struct file *f)
 		quorums_add_within(f, slot_sets_lacking(lag_synced(f), f->recovery.meets, file_counted(f)));
 }
 
+/* A file moves only after a whole recovery. */
+static bool has_to_leave_missing(const struct file *f)
+{
+	for (unsigned k = 0; f->repair.to_move.wanted && f->v->rpc.newest && k < f->blocks.unsynced_n; k++)
+		if (!map_find_server(f->v->rpc.newest, f->blocks.unsynced[k]))
+			return true;
+	return false;
+}
+
 static void on_look(struct volume *v UNUSED, struct vol_timer *t)
 {
 	struct file *f = container_of(t, struct file, quorums.timer);
-	const bool partial = f->recovery.partial && f->engine.waiting;
+	const bool partial = f->recovery.partial && (f->engine.waiting || has_to_leave_missing(f));
 	struct awaited a;
 	bool again;
 

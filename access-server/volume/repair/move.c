@@ -133,6 +133,8 @@ bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 	    !f->ledger.inherited) {
 		want(f, from, to, map); /* while the file is in use, or held for a repair that may never end */
 		resync_schedule(f, 0);
+		if (f->recovery.partial)
+			file_wake(f); /* the rest of its recovery may only lack a quorum */
 		return true;
 	}
 	/* Its lease is on the way. A repair that a full disk refuses ends before the next poll. */
