@@ -86,7 +86,7 @@ static void on_open(void *ctx, int rc)
 
 	if (sim_kv_mark(&n->kv))
 		return;
-	if ((rc == ERR_CORRUPT && n->files_damaged) || (rc == -ENOENT && n->kv.damaged)) {
+	if ((rc == ERR_CORRUPT && core_is_damaged(n)) || (rc == -ENOENT && n->kv.damaged)) {
 		node_format_soon(n);
 		return;
 	}
