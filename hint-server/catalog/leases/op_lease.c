@@ -168,7 +168,8 @@ static bool reshapes(const struct catalog *c, const struct msg_op_release *op)
 	return moves(op) && op->from == SITE_FITTED && catalog_level(c) >= LEVEL_QUORUMS;
 }
 
-static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_release *op)
+static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_release *op,
+                     const struct refused_disks *refused)
 {
 	if (!op->clean)
 		i->flags |= INO_UNCLEAN;
@@ -183,6 +184,8 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
 		if (moves(op))
 			move_released(c, i, op);
 	}
+	for (unsigned k = 0; k < refused->n; k++)
+		refill_mark_refused(c, i, refused->id[k]);
 	refill_apply(c, i);
 }
 
@@ -264,9 +267,7 @@ static enum status release(struct catalog *c, const struct msg_op_release *op, s
 		accept_done(c, &i);
 	}
 	if (op->to != LEASE_EXCLUSIVE)
-		end_hold(c, &i, op);
-	for (unsigned k = 0; k < refused.n && op->to != LEASE_EXCLUSIVE; k++)
-		refill_mark_refused(c, &i, refused.id[k]);
+		end_hold(c, &i, op, &refused);
 	if (i.sharing & SHARING_STAMPED)
 		pins_released(c, &i, op);
 	inode_store(c, &i);

@@ -159,6 +159,31 @@ bool refill_wanted(struct catalog *c, const struct inode *i)
 	return whole;
 }
 
+/* The slots in whose sites a disk has gone back. */
+static unsigned slots_refused(struct catalog *c, const struct inode *i)
+{
+	const struct map *map = catalog_level(c) >= LEVEL_REFUSED_MARKED ? map_cached(c, i->map) : NULL;
+	struct server_record s;
+	unsigned slots = 0;
+
+	for (unsigned k = 0; map && k < map->servers; k++) {
+		const unsigned here = slots_in_site(INODE_SITES(i), map->server[k].site) & inode_flagged(i);
+
+		if (here && server_load(c, map->server[k].id, &s) && s.flags & CATALOG_SERVER_REFUSED)
+			slots |= here;
+	}
+	return slots;
+}
+
+static void mark_flagged(struct catalog *c, struct inode *i, struct stale_map *stale, unsigned slots)
+{
+	for (unsigned k = 0; k < SITES_WANTED; k++)
+		if (slots >> k & 1 && i->flags & INO_REFILL_0 << k && mark_slot(c, i, stale, k))
+			i->flags &= (uint16_t)~(INO_REFILL_0 << k);
+}
+
+/* There may be room for only one more mark. A new disk says what it lacks, but one that has gone back serves
+ * old data until it learns of its refusal, so it comes first. */
 void refill_apply(struct catalog *c, struct inode *i)
 {
 	struct stale_map stale;
@@ -170,9 +195,8 @@ void refill_apply(struct catalog *c, struct inode *i)
 	if (names_servers(c, i)) {
 		apply_to_servers(c, i, &stale);
 	} else {
-		for (unsigned k = 0; k < SITES_WANTED; k++)
-			if (i->flags & INO_REFILL_0 << k && mark_slot(c, i, &stale, k))
-				i->flags &= (uint16_t)~(INO_REFILL_0 << k);
+		mark_flagged(c, i, &stale, slots_refused(c, i));
+		mark_flagged(c, i, &stale, SLOTS_STORED);
 		inode_set_stale(c, i, &stale);
 	}
 	stale_fini(&stale);
