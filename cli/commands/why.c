@@ -131,7 +131,7 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 	const struct why_replica_list *list = &why->replicas;
 	bool several_sites = false, reached_several = false, may_have_more = false;
 	const char *reached = NULL;
-	unsigned good = 0;
+	unsigned good = 0, current = 0;
 
 	FOR_EACH_IN(r, list) {
 		const size_t rank = rank_in_site(list, r), down = say_replica(r, rank > 0, v);
@@ -141,6 +141,7 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 		if (rank < down || rank >= r->servers.n)
 			continue;
 		good++;
+		current += !r->stale;
 		reached_several |= reached && strcmp(r->site, reached) != 0;
 		reached = r->site;
 	}
@@ -178,6 +179,8 @@ static void say_replicas(const struct why_reply *why, struct verdict *v)
 		tell(v,
 		     "- only its replicas in %s can be reached: fsync waits, since a flush needs two sites\n",
 		     reached);
+	else if (current < 2)
+		tell(v, "- two of its replicas can be reached, but writes wait where one of them lags\n");
 	else
 		tell(v, "- two of its replicas can be reached: it can be read and written\n");
 }
@@ -499,6 +502,14 @@ static bool is_involved(const struct why_result *r, server_id_t id)
 	return r->file.holder.id == id && state_is_not_missed(r->file.holder.state);
 }
 
+static bool is_own_stall(const struct why_result *r, const struct status_problem *p)
+{
+	FOR_EACH_IN(stall, &r->file.stalls)
+		if (stall->code == p->code && stall->ino == p->ino)
+			return true;
+	return false;
+}
+
 /* Adds the problems of the status that are about its data, or keep replicas from the servers that are
  * involved. Also its interrupted rollback; a leader of 0.3.0 tells that only of the first such disk. */
 static void add_problems(const struct cluster_status *status, struct why_result *r)
@@ -506,8 +517,9 @@ static void add_problems(const struct cluster_status *status, struct why_result 
 	FOR_EACH_IN(p, &r->file.stalls)
 		LIST_APPEND(ctl_arena(), &r->problems, p);
 	FOR_EACH_IN(p, &status->problems)
-		if (p->about == ABOUT_DATA && (p->ino == r->file.ino || is_involved(r, p->server) ||
-		                               (p->peer && is_involved(r, p->peer))))
+		if (p->about == ABOUT_DATA && !is_own_stall(r, p) &&
+		    (p->ino == r->file.ino || is_involved(r, p->server) ||
+		     (p->peer && is_involved(r, p->peer))))
 			LIST_APPEND(ctl_arena(), &r->problems, p);
 	FOR_EACH_IN(p, &status->checks)
 		if (p->code == PROBLEM_ROLLBACK_INTERRUPTED &&
