@@ -474,10 +474,10 @@ struct setback moves_obstacle(struct hint *h, uint64_t ino)
 		return s;
 	if (move.nameless)
 		s.cause = move.damaged ? SETBACK_DAMAGED : SETBACK_NAMELESS;
+	else if (move.map != 0 && (s.server = server_down(h, &i, &move)) != 0)
+		s.cause = SETBACK_UNREACHED;
 	else if (move.map == 0 || stuck(h, space_full_sites(h, NULL), &move))
 		s.cause = SETBACK_NO_PLACE;
-	else if ((s.server = server_down(h, &i, &move)) != 0)
-		s.cause = SETBACK_UNREACHED;
 	else if (i.unclean || (i.holder && (!sess_find(h, i.holder) || sess_lapsed(h, sess_find(h, i.holder)))))
 		s.cause = SETBACK_UNCLEAN;
 	else

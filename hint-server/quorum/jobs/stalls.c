@@ -98,15 +98,21 @@ void stalls_tick(struct hint *h, nsec_t now)
 	watch_space(h, now);
 }
 
-/* The repair that a mover waits for is a problem of its own, and its end would not make space. */
+static bool lacks_space(struct hint *h, const struct setback *s)
+{
+	return s->cause == SETBACK_NO_SPACE || (s->cause == SETBACK_REFUSED && space_is_full(h, s->server));
+}
+
+/* The repair that a mover waits for is a problem of its own, and its end would not make space. A repair that
+ * lacks space needs no further disk if the move to the last one waits for a server. */
 static struct setback deepest(struct hint *h, const struct setback *told)
 {
 	struct setback s;
 
-	if (!told->moves || told->cause != SETBACK_BEHIND)
+	if (told->moves ? told->cause != SETBACK_BEHIND : !lacks_space(h, told))
 		return *told;
 	s = moves_obstacle(h, told->ino);
-	return s.cause == SETBACK_NO_PLACE ? s : *told;
+	return s.cause == (told->moves ? SETBACK_NO_PLACE : SETBACK_UNREACHED) ? s : *told;
 }
 
 static bool has_lasted(struct hint *h, const struct stall *t)

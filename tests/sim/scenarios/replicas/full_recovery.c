@@ -44,7 +44,7 @@ void shape_b18_only_source(struct shape *s)
 	shape_b18_recovery(s);
 	s->cores_per_site = 2;
 	s->exceptions_max = s->seed % 2 ? 0 : 16;
-	s->recover_after = NSEC_SEC;
+	s->recover_after = s->rebalance_after = NSEC_SEC;
 }
 
 /* The last write has reached only site 3. Site 2 is down, and site 1 is full, so it cannot be copied. A further
@@ -82,6 +82,9 @@ void scenario_b18_only_source(struct cluster *c)
 	stage_expect(c, stage_open(a, 1) == 0, "another host opens the file");
 	stage_begin_read(a, 1, units, 1);
 	must(c, stage_finish(a, 2 * NSEC_SEC) == 0, "the first one can give it back");
+	stage_wait(c, 45 * NSEC_SEC);
+	must(c, stage_has_problem(c, "stall-unreached") && !stage_has_problem(c, "stall-no-space"),
+	     "status asks for the server that the move needs, and for no further disk");
 	importer_end(stage_access(c, 2));
 
 	stage_lose_site(c, 3);
