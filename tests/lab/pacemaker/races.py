@@ -150,6 +150,7 @@ def stop_after_unprotect():
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(1 if survives else 60)
             expect((process.returncode is None) == survives, f"after exit code {code}, QEMU has {process.returncode}")
+    expect(agent("stop", guest="") == 0 and agent("start", guest="") == 6, "a stop without parameters would get the host fenced")
 
 
 def login_runs_another_command():
