@@ -54,8 +54,10 @@ sub answer ($call) {
     no warnings 'redefine';
     local *PVE::RESTEnvironment::is_worker = sub (@) { $call->{task} };
     local *PVE::RESTEnvironment::get = sub (@) { +{ type => 'priv' } } if $call->{api};
+    my @logged;
+    local *PVE::RESTEnvironment::log_warn = sub ($text) { push(@logged, $text) };
     my $result = eval { perform($call->{name}, $call->{arguments}->@*) };
-    say {$answers} encode_json({ result => $result, error => "$@", warnings => \@warnings });
+    say {$answers} encode_json({ result => $result, error => "$@", warnings => \@warnings, logged => \@logged });
 }
 
 while (my $call = next_call()) {

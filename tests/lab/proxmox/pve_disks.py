@@ -90,12 +90,16 @@ def destroyed(lab):
     roll_back(node, [volid], "one")
     content.write(node.file(volid))
     node.configure(203, f"scsi0: {volid}\n", "dc")
+    for name in "fleece-0", "state-suspend-2031-05-06":     # these must not come back
+        node("vdisk_free", node("vdisk_alloc", "dc", 203, "raw", f"vm-203-{name}.raw", 1024))
     node("vdisk_free", volid)
     os.unlink(node.config_path(203))
     nothing_is_left(node, "dc", 203)
 
     for path in "images/203", "guests/203.json":
         distcloud("trash", "restore", f"{top}/{path}")
+    expect([name for name in os.listdir(f"{top}/images/203") if name[0] != "."] == [os.path.basename(volid)],
+           f"the trash has given back {tree_of(f'{top}/images/203')}")
     config = run(["perl", "-MJSON::PP", "-0777", "-ne", "print JSON::PP->new->decode($_)->{config}", f"{top}/guests/203.json"])
     expect(config == f"scsi0: {volid}\n", config)
     node.configure(203, config, "dc")

@@ -143,6 +143,29 @@ def durability(lab):
     wait_for("the group to go", lambda: not groups(), 60)     # with the inode, which is collected later
 
 
+def degraded(lab):
+    """A start says so in its log, once for all disks, and asks nobody for that."""
+    node, core = Node(lab.cluster, "north", "north1", lab.east1.site), lab.cluster.of("core")[2]
+    node.add("one")
+    volids = [node("vdisk_alloc", "one", 150, "raw", None, 4096) for _ in range(2)]
+
+    def logged():
+        node.run("rm", "-f", "/run/distcloud-proxmox/health")   # instead of waiting until it is due
+        node.poll()
+        node.wait_idle()
+        return node.ask("activate_volumes", volids)["logged"]
+    lab.cluster.wait_healthy()
+    expect(logged() == [], "a healthy datastore has a warning")
+    core.kill()
+    said = wait_for("a warning", logged, 60, 0.5)
+    expect(len(said) == 1 and f"degraded: core server {core.id} " in said[0], f"the log has {said}")
+    node.run("touch", "-d", "5 minutes ago", "/run/distcloud-proxmox/health")
+    expect(node.ask("activate_volumes", volids)["logged"] == [], "an old answer is told, or the start has asked for a new one")
+    core.start()
+    lab.cluster.wait_healthy()
+    node.end()
+
+
 def hung(lab):
     """The access server stands still. A node of its own has the storage, since that of a dir storage would hang."""
     node = Node(lab.cluster, "south", "south1", lab.east1.site)

@@ -10,4 +10,8 @@ sub is_worker ($class) {
     return 0;
 }
 
+sub log_warn ($text) {
+    return print STDERR "WARN: $text\n";
+}
+
 1;

@@ -15,6 +15,7 @@ use Distcloud::Proxmox::Catalog;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Guard;
+use Distcloud::Proxmox::Health;
 use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::Listing;
 use Distcloud::Proxmox::NewDisks;
@@ -30,6 +31,8 @@ my %PATIENCE = (poll => 3, query => 10, task => 30, copy => 60);
 # Seconds for a storage's lock, whose holders spend round trips. A task outwaits a dead holder, and a request has 30 s.
 my %LOCK_PATIENCE = (task => 300, request => 25);
 my $NBD_SMALLEST = 16 << 20;    # the state of a TPM is smaller, and is opened twice during a backup
+# A backup's fleecing images, and the memory of a hibernated guest. From the trash they would return with the guest.
+my $TEMPORARY = qr/\Avm-\d+-(?:fleece|state-suspend)-[\d-]+[.]\w+\z/a;
 
 # --- configuration ---
 
@@ -180,9 +183,10 @@ sub storages ($class) {
     return { map { $_ => { path => $all->{$_}{path}, images => $class->get_subdir($all->{$_}, 'images') } } @ours };
 }
 
-# The status daemon calls this every ten seconds on each node, which makes it the timer of the copies, too.
+# The status daemon calls this every ten seconds on each node, which makes it the timer of the copies and the health, too.
 sub status ($class, $storeid, $scfg, $cache = {}, @) {
     $class->activate_storage($storeid, $scfg, $cache) if !$cache->{distcloud}{space}{$storeid};
+    Distcloud::Proxmox::Health::refresh();
     my $storages = $class->storages();
     my $error = $storages->{$storeid} && Distcloud::Proxmox::Guard::in_background(
         'copy-' . trusted($storeid), $PATIENCE{copy}, sub { Distcloud::Proxmox::Copies::refresh($storeid, $storages) });
@@ -380,7 +384,8 @@ sub free_image ($class, $storeid, $scfg, $volname, $is_base = undef, @more) {
     for my $rest (Distcloud::Proxmox::Disks::snapshots($path), Distcloud::Proxmox::Disks::rollback_remains($path)) {
         unlink($rest) or $!{ENOENT} or die "cannot remove $rest: $!\n";
     }
-    $class->SUPER::free_image($storeid, $scfg, $volname, 0, @more);
+    my $is_discarded = basename($path) =~ $TEMPORARY && Distcloud::Proxmox::Disks::discard($path);
+    $class->SUPER::free_image($storeid, $scfg, $volname, 0, @more) if !$is_discarded;
     return $class->_after_removal($scfg, $vmid);
 }
 
@@ -560,6 +565,7 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cach
     };
     _query($storeid, $scfg, $activate);
     return if !$first;
+    Distcloud::Proxmox::Health::warn_in_task($cache->{distcloud});
     $cache->{distcloud}{is_local}{$vmid}{$storeid} = ($scfg->{'distcloud-durability'} // '') eq 'local';
     _warn_if_split($vmid, $cache->{distcloud}{is_local}{$vmid});
     return;
