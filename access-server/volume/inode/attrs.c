@@ -92,6 +92,7 @@ void attr_touch(struct file *f)
 	f->inode.current.mtime =
 	    f->inode.current.mtime + 1 - wall < (uint64_t)CLOCKS_APART ? f->inode.current.mtime + 1 : wall;
 	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
+	writer_mark_recovery(f, false);
 	attr_dirty(f, false);
 }
 

@@ -143,6 +143,7 @@ static void punch_portion(struct scan_op *op)
 	struct vol_req *req = op->req;
 	const uint64_t end = (op->scan->last + 1) * file_block_bytes(f);
 
+	writer_mark_recovery(f, false);
 	zero_range(f, op->scan, range_start(req), end);
 	attr_touch(f);
 	/* A portion has no entry in the ledger, so earlier ones must not stay there for the size. */

@@ -123,13 +123,18 @@ static void watch_partial(struct file *f)
 		quorums_add_within(f, slot_sets_lacking(lag_synced(f), f->recovery.meets, file_counted(f)));
 }
 
-/* A file moves only after a whole recovery. */
+/* A file moves only after a whole recovery. For that it does without no server but drained ones. */
 static bool has_to_leave_missing(const struct file *f)
 {
-	for (unsigned k = 0; f->repair.to_move.wanted && f->v->rpc.newest && k < f->blocks.unsynced_n; k++)
+	bool drained = false;
+
+	for (unsigned k = 0; f->repair.to_move.wanted && f->v->rpc.newest && k < f->blocks.unsynced_n; k++) {
 		if (!map_find_server(f->v->rpc.newest, f->blocks.unsynced[k]))
-			return true;
-	return false;
+			drained = true;
+		else if (peer_get(f->v, f->blocks.unsynced[k])->down)
+			return false;
+	}
+	return drained;
 }
 
 static void on_look(struct volume *v UNUSED, struct vol_timer *t)
