@@ -281,9 +281,10 @@ bool local_release_waits(struct file *f)
 		l->phase = l->phase == LOG_ON ? LOG_DRAINING : LOG_FREED;
 	if (l->phase != LOG_OFF)
 		advance(f);
-	if (f->blocks.unclean)
-		unlist(f);
-	return l->phase == LOG_DRAINING || (l->phase == LOG_FREED && f->blocks.unclean);
+	if (l->phase != LOG_FREED || lag_release_is_clean(f))
+		return l->phase == LOG_DRAINING;
+	unlist(f);
+	return true;
 }
 
 void local_lease_ends(struct file *f)
