@@ -73,6 +73,12 @@ static const struct session_ops ops = {
         .map_changed = on_map,
 };
 
+/* Its superblock has done so together with its sum. Only the journal can show that. */
+static bool index_went_back(const struct node *n)
+{
+	return n->kv.damaged && strstr(store_why(n->store), "are of different times");
+}
+
 static void on_open(void *ctx, int rc)
 {
 	struct node *n = ctx;
@@ -86,7 +92,8 @@ static void on_open(void *ctx, int rc)
 
 	if (sim_kv_mark(&n->kv))
 		return;
-	if ((rc == ERR_CORRUPT && core_is_damaged(n)) || (rc == -ENOENT && n->kv.damaged)) {
+	if ((rc == ERR_CORRUPT && (n->files_damaged || index_went_back(n))) ||
+	    (rc == -ENOENT && n->kv.damaged)) {
 		node_format_soon(n);
 		return;
 	}
