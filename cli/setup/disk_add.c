@@ -249,6 +249,15 @@ void disk_say_plan(const struct disk_work *w)
 		disk_warn_of_mount(w, d);
 }
 
+/* The other disks of an adopted one's machine may have stopped a moment later, and still count as running. */
+static bool was_beside_it(const struct disk_work *w, const struct status_server *server)
+{
+	const struct status_server *entry = disk_entry(w->status, &w->disk);
+
+	return entry && server->kind == SERVER_CORE && *entry->machine &&
+	       strcmp(server->machine, entry->machine) == 0;
+}
+
 /* A core server that nobody reaches would leave new files with a replica less. */
 static bool others_reach_it(struct disk_work *w)
 {
@@ -265,7 +274,7 @@ static bool others_reach_it(struct disk_work *w)
 
 		for (unsigned k = 0; k < s->config.servers; k++)
 			own |= s->config.here[k].id == server->id;
-		if (!own)
+		if (!own && !was_beside_it(w, server))
 			LIST_APPEND(ctl_arena(), &others, server);
 	}
 	report_begin(&r, s->path, false);
