@@ -5,6 +5,7 @@ refuse such a catalog and say why, status names them, and with the right catalog
 usage: other_catalog.py BINDIR DIRECTORY
 """
 
+import json
 import os
 import re
 import shutil
@@ -65,6 +66,16 @@ def seen(core):
         return f.read()[8:16]
 
 
+def answers(server):
+    return json.loads(server.cluster.distcloud("--json", "server", "show", str(server.id)))["session"]["answered"]
+
+
+def wait_until_heard(servers):
+    """Access servers keep the timeline only in memory. The first answers may be from before it began."""
+    for s, before in [(s, answers(s)) for s in servers]:
+        wait_for(f"{s} to hear of the later catalog", lambda: answers(s) >= before + 3)
+
+
 def refusal(server):
     with open(server.base + ".log", errors="replace") as f:
         f.seek(getattr(server, "log_from", 0))
@@ -115,6 +126,7 @@ def test(cluster):
     start(hints)
     write(cluster, "later")
     wait_for("each core server to hear of the later catalog", lambda: all(seen(s) != b for s, b in zip(cores, before)))
+    wait_until_heard(cluster.of("access"))
 
     # The copy is seconds old, and all other servers keep running.
     end(hints, signal.SIGKILL)
