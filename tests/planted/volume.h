@@ -267,6 +267,7 @@ enum leaseless_bug {
 	VOLUME_BUG_DRAINED_UNCLEAN, /* B18: a file stays unclean beside a full disk and a dead, drained one */
 	VOLUME_BUG_WINNERS_UNLISTED, /* B18: a block is served from one replica that is no listed quorum */
 	VOLUME_BUG_RECOVERY_WRITES_WAIT, /* B18: ... or the zeros behind its end wait for the full disk */
+	VOLUME_BUG_RECOVERY_MARK_STAYS, /* B18: ... or that replica also confirms a program's change alone */
 	VOLUME_BUG_FULL_MUST_CLOSE, /* B18: a full server that lacks very many blocks has to get them */
 	VOLUME_BUG_REPAIRED_FROM_LAG, /* A21: a lost block is copied from a replica that lacks a flush */
 };

@@ -101,6 +101,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_WINNERS_UNLISTED), BY_SCENARIO("b18-only-source")},
         {"recovery-writes-wait", "B18: the zeros that a recovery writes wait for a full disk",
          BUGS(VOLUME_BUG_RECOVERY_WRITES_WAIT), BY_SCENARIO("b18-only-source")},
+        {"recovery-mark-stays", "B18: or the only replica that flushes them also confirms a program's change",
+         BUGS(VOLUME_BUG_RECOVERY_MARK_STAYS), BY_SCENARIO("b18-write-after")},
         {"full-must-close", "B18: a recovery waits for a full disk that lacks more than a close can name",
          BUGS(VOLUME_BUG_FULL_MUST_CLOSE), BY_SCENARIO("b18-only-source")},
         {"rebuild-empty", "B15: a dead disk counts as empty",

@@ -48,10 +48,9 @@ void shape_b18_only_source(struct shape *s)
 }
 
 /* The last write has reached only site 3. Site 2 is down, and site 1 is full, so it cannot be copied. A further
- * disk lets it be read. From then on the other two sites must not recover without site 3. */
-void scenario_b18_only_source(struct cluster *c)
+ * disk lets it be read. Returns the reader. */
+static struct client *recover_from_only_source(struct cluster *c, uint32_t units)
 {
-	const uint32_t units = 16;
 	struct client *a, *b;
 
 	for (unsigned site = 1; site <= 3; site++)
@@ -78,6 +77,16 @@ void scenario_b18_only_source(struct cluster *c)
 	stage_core(c, 1, 1)->later = false;
 	node_start(stage_core(c, 1, 1));
 	must(c, stage_finish(b, STAGE_OP_MAX) == 0 && stage_value(b) != 0, "a further disk ends the recovery");
+	return b;
+}
+
+/* From then on the other two sites must not recover without site 3. */
+void scenario_b18_only_source(struct cluster *c)
+{
+	const uint32_t units = 16;
+	struct client *a;
+
+	(void)recover_from_only_source(c, units);
 	a = stage_client(c, 2);
 	stage_expect(c, stage_open(a, 1) == 0, "another host opens the file");
 	stage_begin_read(a, 1, units, 1);
@@ -92,5 +101,21 @@ void scenario_b18_only_source(struct cluster *c)
 	a = stage_client(c, 1);
 	if (stage_open(a, 1) == 0)
 		(void)stage_read(a, 1, units, 1); /* it waits; the history would show an older value */
+	stage_end(c);
+}
+
+/* Site 3 alone has flushed the records of the recovery. It must not confirm a program's change alone.
+ * A write would wait for space before it has a record, so this is a hole. */
+void scenario_b18_write_after(struct cluster *c)
+{
+	const uint32_t units = 16;
+	struct client *a = recover_from_only_source(c, units);
+
+	stage_expect(c, stage_punch(a, 1, units, 1) == 0, "a hole is punched");
+	stage_begin_sync(a, 1);
+	must(c, stage_finish(a, 10 * NSEC_SEC) == -ETIMEDOUT, "P1: a sync waits for a second site");
+	node_start(stage_core(c, 2, 0));
+	must(c, stage_finish(a, STAGE_OP_MAX) == 0, "it ends when site 2 is back");
+	importer_end(stage_access(c, 2));
 	stage_end(c);
 }
