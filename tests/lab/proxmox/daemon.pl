@@ -56,8 +56,14 @@ sub answer ($call) {
     local *PVE::RESTEnvironment::get = sub (@) { +{ type => 'priv' } } if $call->{api};
     my @logged;
     local *PVE::RESTEnvironment::log_warn = sub ($text) { push(@logged, $text) };
+    local $0 = "task UPID:node:00000001:00000001:00000001:$call->{worker}:root\@pam:" if $call->{worker};
+    open(my $log, '>', \(my $printed = '')) or die "$!\n";
+    my $output = $call->{worker} ? select($log) : select();
     my $result = eval { perform($call->{name}, $call->{arguments}->@*) };
-    say {$answers} encode_json({ result => $result, error => "$@", warnings => \@warnings, logged => \@logged });
+    my $error = "$@";
+    select($output);
+    say {$answers} encode_json(
+        { result => $result, error => $error, warnings => \@warnings, logged => \@logged, printed => $printed });
 }
 
 while (my $call = next_call()) {

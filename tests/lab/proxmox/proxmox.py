@@ -31,7 +31,7 @@ PARTS = {part.__name__: part for part in (
     pve_starts.under_ha, pve_starts.unfit_node, pve_starts.firewall, pve_restore.restored,
     pve_large_hosts.second_mount, pve_large_hosts.by_second_server,
     pve_projects.split_failover, pve_projects.split_interrupted, pve_projects.split_named, pve_projects.by_mirror,
-    pve_storages.degraded, pve_storages.hung, pve_storages.unmounted)}
+    pve_storages.degraded, pve_storages.advice, pve_storages.hung, pve_storages.unmounted)}
 NAMES = sys.argv[3:] or list(PARTS)
 
 

@@ -118,11 +118,13 @@ class Node:
     def set_quorate(self, quorate, name=None):
         write(f"{self.etc}/.members", json.dumps({"cluster": {"name": name or self.pve, "quorate": int(quorate)}}))
 
-    def begin(self, name, *arguments, task=True, migrated_from=None, container=None, api=False):
+    def begin(self, name, *arguments, task=True, migrated_from=None, container=None, api=False, worker=None):
         """task: as a task of Proxmox VE calls, and not as its status daemon or a request of the GUI.
-        container: as the hook does that LXC runs at the start of this one. api: in the daemon of the API, and not in a command."""
+        container: as the hook does that LXC runs at the start of this one. api: in the daemon of the API, and not in a command.
+        worker: the task's type and guest, as in qmstart:100."""
         print(json.dumps({"name": name, "arguments": arguments, "task": int(task), "migrated_from": migrated_from,
-                          "container": container, "api": int(api), "more": int(self.in_task)}), file=self.process.stdin, flush=True)
+                          "container": container, "api": int(api), "more": int(self.in_task), "worker": worker}),
+              file=self.process.stdin, flush=True)
         self.ends_task = task and not self.in_task
 
     def line(self):

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import time
 
@@ -163,6 +164,24 @@ def degraded(lab):
     expect(node.ask("activate_volumes", volids)["logged"] == [], "an old answer is told, or the start has asked for a new one")
     core.start()
     lab.cluster.wait_healthy()
+    node.end()
+
+
+def advice(lab):
+    """A start says how a disk on the mount gets aio=threads, and keeps its other options."""
+    node = Node(lab.cluster, "alone", "alone1", lab.east1.site)
+    node.add("one")
+    volids = [node("vdisk_alloc", "one", 151, "raw", None, 4096) for _ in range(5)]
+    write(node.config_path(151), f"scsi0: {volids[0]},iothread=1,size=4M\nvirtio1: {volids[1]},aio=native,size=4M\n"
+          f"scsi2: {volids[2]},aio=threads\nefidisk0: {volids[3]}\nide2: {volids[4]},media=cdrom\n\n[old]\nscsi2: {volids[2]}\n")
+
+    def advised(worker):
+        return re.findall(r"qm set .*", node.ask("activate_volumes", volids, worker=worker)["printed"])
+    expect((said := advised("qmstart:151")) == [f"qm set 151 --scsi0 {volids[0]},iothread=1,size=4M,aio=threads",
+                                                f"qm set 151 --virtio1 {volids[1]},size=4M,aio=threads"], f"the log has {said}")
+    expect(not advised("vzdump:151") and not advised("qmstart:152"), "another task has advice")
+    node("update", {"storage": "one", "distcloud-nbd": 1})
+    expect(not advised("qmstart:151"), "a disk that uses NBD has advice")
     node.end()
 
 

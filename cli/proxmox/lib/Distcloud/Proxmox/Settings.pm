@@ -36,6 +36,15 @@ sub at_next_start ($config, $key) {
     return $value;
 }
 
+# The key and value of the present hard disk that is this volume, if there is one.
+sub hard_disk ($config, $volid) {
+    for my $setting (grep { $_->[0] =~ /\A(?:ide|sata|scsi|virtio)\d+\z/a } _live($config =~ s/^\[.*//msr)) {
+        my %options = map { s/\A(?:file|volume)=//r => 1 } split(/,/, $setting->[1]);
+        return @$setting if $options{$volid} && !$options{'media=cdrom'};
+    }
+    return;
+}
+
 sub _is_on ($config, $key) {
     return _current($config, $key) =~ /\A(?:1|on|yes|true)\z/i ? 1 : 0;
 }

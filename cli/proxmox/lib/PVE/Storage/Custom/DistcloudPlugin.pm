@@ -11,6 +11,7 @@ use List::Util qw(any first min);
 
 use PVE::INotify;
 
+use Distcloud::Proxmox::Advice;
 use Distcloud::Proxmox::Catalog;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
@@ -564,6 +565,7 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cach
         return;
     };
     _query($storeid, $scfg, $activate);
+    Distcloud::Proxmox::Advice::async_io($scfg, "$storeid:$volname");
     return if !$first;
     Distcloud::Proxmox::Health::warn_in_task($cache->{distcloud});
     $cache->{distcloud}{is_local}{$vmid}{$storeid} = ($scfg->{'distcloud-durability'} // '') eq 'local';
