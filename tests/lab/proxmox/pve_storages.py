@@ -58,6 +58,10 @@ def package(lab):
                             ("not the directory", "guests", "/"), ("--to takes", "convert", "dc"),
                             ("no storage 'x'", "convert", "x", "--to", "dir")):
         lab.east1.command(*arguments, refused=why)
+    for code, why, *arguments in ((0, "site-failover", "--help"), (64, "go together", "--node", "env", "--power-off", "true"),
+                                  (1, "no root on a node of Proxmox VE", "--node", "env", "--output", f"{lab.cluster.root}/report")):
+        said = lab.east1.run("/usr/sbin/distcloud-proxmox-test", *arguments, well=(code,))
+        expect(why in "".join(said.split("\n")), f"the acceptance test with {arguments} says: {said}")
 
 
 def quota(lab):
