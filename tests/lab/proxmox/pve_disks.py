@@ -79,6 +79,25 @@ def snapshots(lab):
     nothing_is_left(node, "dc", 200, 201)
 
 
+def tpm(lab):
+    """Each start of a guest whose TPM has no state yet deletes that file, and makes a smaller one."""
+    node, other = lab.east1, lab.east2
+    volid = node("vdisk_alloc", "dc", 202, None, None, 4 << 10)
+    taken = {"blank": bytes(4 * MIB).decode()}
+    node("volume_snapshot", volid, "blank")
+    for name in "first", "second":
+        os.unlink(node.file(volid))
+        write(node.file(volid), taken.setdefault(name, name * 1000))
+        node("volume_snapshot", volid, name)
+        roll_back(node, [volid], "blank")
+    for name in "first", "blank", "second":
+        roll_back(other, [volid], name)
+        expect(read(node.file(volid)) == taken[name], f"the state is not that of {name}")
+    node("volume_snapshot_delete", volid, "first", 0)
+    node("vdisk_free", volid)
+    nothing_is_left(node, "dc", 202)
+
+
 def destroyed(lab):
     """A guest that was once rolled back is destroyed, and comes back as the how-to says."""
     node, other, distcloud = lab.east1, lab.east2, lab.cluster.distcloud

@@ -10,16 +10,18 @@ package Distcloud::Proxmox::Rollback;
 
 use v5.36;
 
-use Fcntl qw(O_CREAT O_WRONLY);
+use Fcntl qw(O_CREAT O_TRUNC O_WRONLY);
 use File::Basename qw(basename dirname);
 use File::Path qw(make_path);
+use IO::Handle;
 use List::Util qw(any sum0 uniq);
 
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Homes;
-use Distcloud::Proxmox::System qw(distcloud distcloud_report mount_of qemu_img space);
+use Distcloud::Proxmox::System qw(distcloud distcloud_report mount_of qemu_img read_file space trusted);
 
 my $HOW_TO_REPEAT = 'unlock the guest with qm unlock or pct unlock, and roll back again';
+my $TPM_BYTES = 4 << 20;
 
 my %asked;    # of this task's disks that are not done, by path: {snapshot, kind, bytes}
 my $has_begun;
@@ -28,9 +30,30 @@ sub _mark ($disk) {
     return dirname($disk) . '/.snapshots/.unfinished/' . basename($disk);
 }
 
+# A start replaces the file of a TPM that has no state yet, and the datastore rolls no file back to another's snapshot.
+sub _needs_copy ($disk, $snapshot) {
+    my ($inode, $bytes) = ((stat($disk))[1], (stat(Distcloud::Proxmox::Disks::snapshot_path($disk, $snapshot)))[7]);
+    return 0 if !defined($inode) || !defined($bytes) || $bytes > $TPM_BYTES;
+    return any { $_->{ino} != $inode } distcloud('snapshot', 'list', $disk)->{files}->@*;
+}
+
+sub _copy ($disk, $snapshot) {
+    my $path = Distcloud::Proxmox::Disks::snapshot_path($disk, $snapshot);
+    my $content = trusted(read_file($path) // die "$path is missing\n");
+    sysopen(my $file, $disk, O_WRONLY | O_TRUNC) or die "cannot open $disk: $!\n";
+    (print({$file} $content) && $file->flush && $file->sync && close($file)) or die "cannot write $disk: $!\n";
+    return;
+}
+
+# The work of run() for a raw disk.
+sub raw ($disk, $snapshot) {
+    return _needs_copy($disk, $snapshot) ? _copy($disk, $snapshot) : distcloud('snapshot', 'rollback', '--yes', $disk, $snapshot);
+}
+
 # Dies unless the disk can be rolled back, and returns the space that this takes. The guest may still run.
 sub _try ($disk, $snapshot, $kind) {
     Distcloud::Proxmox::Homes::refuse_if_lost($disk);
+    return $TPM_BYTES if $kind eq 'raw' && _needs_copy($disk, $snapshot);
     return distcloud('snapshot', 'rollback', '--dry-run', $disk, $snapshot)->{needed_bytes} if $kind eq 'raw';
     return 0 if $kind eq 'chain';
     my $inside = qemu_img('info', '--force-share', '--output=json', '-f', 'qcow2', $disk)->{snapshots} // [];

@@ -489,7 +489,7 @@ sub volume_rollback_is_possible ($class, $scfg, $storeid, $volname, $snapshot, @
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snapshot, @more) {
     my ($disk, $name) = $class->_paths($scfg, $volname, $snapshot);
     my $roll_back = sub {
-        return distcloud('snapshot', 'rollback', '--yes', $disk, $name) if $class->_is_raw($volname);
+        return Distcloud::Proxmox::Rollback::raw($disk, $name) if $class->_is_raw($volname);
         $class->SUPER::volume_snapshot_rollback($scfg, $storeid, $volname, $snapshot, @more);
         Distcloud::Proxmox::Listing::remember($disk);
         return sync_file($disk);
