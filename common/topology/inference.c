@@ -216,7 +216,7 @@ bool infer_is_discarded(const struct file_evidence *e, const struct block_view *
                         const struct inventory_block *newest)
 {
 	return !version_eq(v->winner.rank.version, newest->rank.version) && infer_is_right(v, newest) &&
-	       !is_hidden_in_doubt(e, v, newest);
+	       (e->unchanged || !is_hidden_in_doubt(e, v, newest));
 }
 
 /* A close also covers blocks that a move has begun to bring to the server, or has left behind there. For these
