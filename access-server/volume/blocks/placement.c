@@ -63,8 +63,8 @@ static nsec_t distance(struct file *f, uint64_t no, unsigned i, server_id_t s)
 
 	if (peer_unwell(v, s))
 		return NSEC_NEVER;
-	if (peer_get(v, s)->unshown_since || v->now < peer_get(v, s)->doubted_until)
-		return NSEC_NEVER - 1; /* its disk may have gone back (trap A8) */
+	if (peer_may_have_gone_back(v, s))
+		return NSEC_NEVER - 1;
 	if (f->blocks.site[i] == v->config.site)
 		return file_list_varies(f) ? (nsec_t)((no % slots + i) % slots) : 0;
 	return rtt ? rtt : NSEC_SEC;

@@ -610,6 +610,19 @@ static void piece_of_chunk_next(struct read_piece *p)
 		ask(p, p->order[0]);
 }
 
+/* A disk that may have gone back is the last resort, and must not overtake a sound one that is being asked. */
+static bool yields_to_another(const struct read_piece *p, unsigned i)
+{
+	struct volume *v = p->op->f->v;
+
+	if (!peer_may_have_gone_back(v, p->server[i]))
+		return false;
+	for (unsigned k = 0; k < SLOTS; k++)
+		if (p->rpc[k] && !peer_unwell(v, p->server[k]) && !peer_may_have_gone_back(v, p->server[k]))
+			return true;
+	return false;
+}
+
 /* Asks the next replica. If all were asked, waits for an answer and then begins again. */
 static void piece_next(struct read_piece *p)
 {
@@ -627,7 +640,7 @@ static void piece_next(struct read_piece *p)
 	for (unsigned k = 0; k < p->replicas; k++) {
 		unsigned i = p->order[k];
 
-		if (p->tried >> i & 1)
+		if (p->tried >> i & 1 || yields_to_another(p, i))
 			continue;
 		ask(p, i);
 		p->patience = hedge_after(f->v, p->server[i]);

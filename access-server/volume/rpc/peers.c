@@ -77,6 +77,13 @@ bool peer_unwell(struct volume *v, server_id_t id)
 	return p->down || (p->refused_at && v->now < p->refused_at + UNWELL_FOR);
 }
 
+bool peer_may_have_gone_back(struct volume *v, server_id_t id)
+{
+	const struct peer *p = peer_get(v, id);
+
+	return p->unshown_since || v->now < p->doubted_until;
+}
+
 nsec_t peer_rtt(struct volume *v, server_id_t id)
 {
 	return v->ops->rtt ? v->ops->rtt(v->ctx, id) : 0;
