@@ -65,6 +65,7 @@ def move_disk(f: Fixture, front_end: str) -> None:
     expect(guest.volume().startswith(f"{storage}:"), f"the disk is {guest.volume()}")
     guest.start()
     guest.has_found(state.record)
+    f.check_front_end(guest, front_end)
 
 
 def resize(f: Fixture, front_end: str) -> None:
@@ -158,9 +159,9 @@ def cloud_init(f: Fixture, front_end: str) -> None:
 
 
 def back_up(f: Fixture, guest: Guest, storage: str, *options: str) -> str:
-    """Returns the archive. Without an address this mode of notification mails nobody."""
+    """Returns the archive. It mails nobody and runs no hook, whatever /etc/vzdump.conf says."""
     f.node.run("vzdump", guest.vmid, "--storage", storage, "--compress", "zstd", "--remove", 0,
-               "--notification-mode", "legacy-sendmail", *options)
+               "--notification-mode", "legacy-sendmail", "--mailto", "", "--script", "/bin/true", *options)
     backups = f.node.request("GET", f"/nodes/{f.node.name}/storage/{storage}/content", content="backup", vmid=guest.vmid)
     expect(len(backups) == 1, f"the storage lists {len(backups)} backups of guest {guest.vmid}")
     return str(backups[0]["volid"])
@@ -173,16 +174,21 @@ def efi_and_tpm(f: Fixture, front_end: str) -> None:
 
     def digests(paths: list[str]) -> list[str]:
         """A restore may round a size up."""
-        return [f.node.shell(f"tr -d '\\0' <{shlex.quote(path)} | sha256sum") for path in paths]
+        return [f.node.shell(f"test -s {path} && cat {path} >/dev/null && tr -d '\\0' <{path} | sha256sum")
+                for path in map(shlex.quote, paths)]
+
+    def are_written() -> bool:
+        return all(now != before for now, before in zip(digests(paths), blank))
     paths = [guest.path("efidisk0"), guest.path("tpmstate0")]
     blank = digests(paths)
     guest.run("snapshot", "blank")
     guest.start()
-    wait_for("the firmware to write both", lambda: all(a != b for a, b in zip(digests(paths), blank)), 300)
+    wait_for("the firmware to write both", are_written, 300)
     for target in (f.cluster.nodes[1], f.node) if len(f.cluster.nodes) > 1 else ():
         guest.task("POST", "/migrate", target=target.name, online=1)
         guest.node = target
     guest.stop()
+    expect(are_written(), "the state is blank again")
     copy = Guest(f.node, f.number())
     f.node.run("qmrestore", back_up(f, guest, storage), copy.vmid, "--storage", storage)
     expect(digests([copy.path("efidisk0"), copy.path("tpmstate0")]) == digests(paths), "the restored state differs")
@@ -232,7 +238,7 @@ def container(f: Fixture, front_end: str) -> None:
         raise Skipped("a documented limit: containers always use the mount")
     storage, guest = f.storage(front_end), Container(f.node, f.number())
     guest.run("create", f"{f.local}:vztmpl/container.tar.gz", "--rootfs", f"{storage}:1", "--ostype", "unmanaged",
-              "--hostname", f.run, "--memory", 64)
+              "--hostname", f.run, "--memory", 64, "--unprivileged", 1)
     guest.start()
     before = guest.state()
     guest.run("snapshot", "plain")

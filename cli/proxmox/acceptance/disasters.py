@@ -68,6 +68,8 @@ def wait_until_healthy(node: Node) -> None:
 def without_power(f: Fixture, power: Power, nodes: list[Node], guests: dict[str, Guest]) -> Iterator[dict[str, int]]:
     """Yields the last record that each guest had synced. The power returns in any case."""
     wait_until_healthy(f.node)
+    others = survey.guests(f.cluster) - {guest.vmid for guest in guests.values()}
+    expect(not others, f"no power is cut, since the cluster has gained guest {min(others, default=0)}")
     listeners = {front_end: Listener(guest) for front_end, guest in guests.items()}
     try:
         switch(power.off, "--power-off", nodes)

@@ -150,7 +150,9 @@ def clean(clusters: list[Cluster], created: Created, options: argparse.Namespace
 
 def main(arguments: list[str]) -> int:
     options = parse(arguments)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for number in signal.SIGTERM, signal.SIGHUP:
+        if signal.getsignal(number) != signal.SIG_IGN:   # as under nohup
+            signal.signal(number, signal.default_int_handler)
     try:
         options.output.mkdir(parents=True, exist_ok=True)
         try:

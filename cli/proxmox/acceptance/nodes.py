@@ -85,6 +85,10 @@ class Node:
         except subprocess.TimeoutExpired:
             end(process)
             raise Failure(f"{self.name}: `{shown or script}` has not ended after {seconds} s") from None
+        except KeyboardInterrupt:
+            with contextlib.suppress(subprocess.TimeoutExpired):   # what it makes must exist before it is removed
+                process.communicate(timeout=seconds)
+            raise
         if process.returncode:
             said = " | ".join((out + errors).strip().splitlines()[-8:])
             raise Failure(f"{self.name}: `{shown or script}` ended with {process.returncode}: {said}")
