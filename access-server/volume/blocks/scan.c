@@ -21,6 +21,7 @@ struct scan_server {
 	bool unknown;    /* it has answered that it does not have the file completely */
 	uint64_t from;
 	bool answered;
+	bool doubted;    /* its disk may have gone back when it did (trap A8) */
 	unsigned lagged; /* bits: those in `sites` that had a stale bit in the range when it answered */
 	struct rpc *rpc;
 };
@@ -116,13 +117,27 @@ static bool site_clean(struct scan *s, unsigned i)
 	return true;
 }
 
+static bool cannot_tell(const void *scan, server_id_t id);
+
+/* A doubted answer is the last resort, when no other server is left to wait for. */
+static bool has_spoken(const struct scan *s, const struct scan_server *ss)
+{
+	struct volume *v = s->f->v;
+
+	for (const struct scan_server *o = s->server; ss->doubted && o < s->server + s->servers; o++)
+		if (!o->answered && !cannot_tell(s, o->id) && !peer_unwell(v, o->id) &&
+		    !peer_may_have_gone_back(v, o->id))
+			return false;
+	return ss->answered;
+}
+
 static bool is_missing(const void *scan, server_id_t id)
 {
 	const struct scan *s = scan;
 
 	for (unsigned k = 0; k < s->servers; k++)
 		if (s->server[k].id == id)
-			return !s->server[k].answered;
+			return !has_spoken(s, &s->server[k]);
 	return true;
 }
 
@@ -137,7 +152,7 @@ static bool enough(struct scan *s, bool anew)
 		for (unsigned k = 0; k < s->servers; k++)
 			if (s->server[k].sites >> i & 1) {
 				any = true;
-				all = all && s->server[k].answered;
+				all = all && has_spoken(s, &s->server[k]);
 				lagged = lagged || (s->server[k].lagged >> i & 1);
 			}
 		/* If the site had a stale bit when it answered, the answer is incomplete, even if the bit was
@@ -233,6 +248,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 		return false;
 	ss->rpc = NULL;
 	rpc_cancel(rpc);
+	ss->doubted |= peer_may_have_gone_back(f->v, ss->id);
 	take_entries(ss, r);
 	note_lag(ss);
 	if (r->more && r->next > ss->from && r->next <= s->last) {
