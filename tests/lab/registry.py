@@ -612,7 +612,7 @@ TESTS = [
     *script("snapshots/exports.py", full("exports", 10, megabytes=400), needs="qemu-img"),
     *script("snapshots/trash.py",
             quick("trash", 15, "", megabytes=300),
-            full("trash_mistakes", 40, words="mistakes", needs="rsync", megabytes=400),
+            full("trash_mistakes", 45, words="mistakes container", needs="rsync", megabytes=400),
             full("trash_lacks", 25, words="lacks", megabytes=500),
             full("trash_elsewhere", 30, words="elsewhere", megabytes=500),
             full("trash_lost", 20, words="lost", megabytes=400),

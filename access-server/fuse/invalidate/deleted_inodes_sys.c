@@ -18,7 +18,7 @@ static int forget_directory(struct fs *fs, const struct known *k)
 
 	if (above && above->deleted)
 		forget_then(fs, k->dir, k->name, NULL);
-	else if (fs->sizes.askers.ask < 0)
+	else if (fs->sizes.askers.ask < 0 || fs->sizes.forbidden)
 		return -ENOTSUP;
 	else
 		(void)!send(fs->sizes.askers.ask, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL);

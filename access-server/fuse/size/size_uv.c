@@ -394,13 +394,14 @@ static void on_report(struct fs *fs, const struct asked *a)
 	fs->sizes.taking[a->by % ASKERS].ino = 0;
 	if (a->what == ASK_FORGET)
 		forget_remounted(fs, a->rc);
+	else
+		fs->sizes.forbidden |= a->rc == -EPERM || a->rc == -ENOSYS;
 	if (a->what == ASK_LOCK)
 		tails_locked(fs, a->ino, a->callers);
 	if (!q || a->what == ASK_NAME || a->what == ASK_LOCK || is_premature(fs, k, a))
 		return;
 	q->asked &= a->what == ASK_LOOK;
 	if (a->rc < 0) {
-		fs->sizes.forbidden |= a->rc == -EPERM || a->rc == -ENOSYS;
 		finish(fs, q); /* not root, or another mount covers it */
 		return;
 	}

@@ -8,6 +8,7 @@ PART:  daily      (the default) rm -r of a guest with snapshots; rm of a running
        lacks      whatever else a restored tree can lack; fallocate and a rollback beside a large trash
        mistakes   rsync --delete, mv over a disk, into a project and into a group; paths that are deleted twice, made
                   again or made by a stranger; an opened directory; a shell in the deleted directory; bad input
+       container  a deleted directory that a host has seen whose server lacks a capability
        space      a writer and deleter beside a neighbour; the oldest goes first; a quota; a removed project; a drain
        elsewhere  a short disk takes only the trash that lies in its site
        catalog    the trash gives way before the catalog is full
@@ -671,7 +672,22 @@ def lost(cluster):
         one.check(1)
 
 
-PARTS = {part.__name__: part for part in (daily, mistakes, lacks, space, elsewhere, catalog, warning, lost)}
+def container(cluster):
+    step("a host that may not open files by their numbers has seen a directory, which another one deletes")
+    access = cluster.of("access", cluster.sites[1])[0]
+    access.stop()
+    popen = access.popen
+    access.popen = lambda argv, **kw: popen(["setpriv", "--bounding-set", "-dac_read_search", *argv], **kw)
+    access.start()
+    wait_for("its mount", lambda: os.path.ismount(mount(cluster, 1)))
+    cluster.distcloud("policy", "set", "--trash", "7d")
+    os.makedirs(f"{mount(cluster)}/seen/below")
+    os.stat(f"{mount(cluster, 1)}/seen/below")
+    shutil.rmtree(f"{mount(cluster)}/seen")
+    kept(cluster, "/seen", 2)
+
+
+PARTS = {part.__name__: part for part in (daily, mistakes, container, lacks, space, elsewhere, catalog, warning, lost)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
