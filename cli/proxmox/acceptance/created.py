@@ -106,10 +106,10 @@ class Created:
         node.run(command, "destroy", vmid)
 
     def remove_all(self, clusters: list[Cluster], kinds: tuple[str, ...] = KINDS) -> list[str]:
-        """Returns what stays, and why. A storage stays with its guests, and a directory with its storage."""
+        """Returns what stays, and why. A storage stays with its guests, and directories with the storages."""
         complaints: list[str] = []
         for kind in kinds:
-            if complaints and kind != "token":
+            if kind != "token" and any(item.kind in KINDS[:min(KINDS.index(kind), 2)] for item in self.items):
                 continue
             items = [item for item in reversed(self.items) if item.kind == kind]
             if items and kind == "datastore directory":

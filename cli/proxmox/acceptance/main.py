@@ -132,7 +132,8 @@ def test(clusters: list[Cluster], created: Created, options: argparse.Namespace)
         report.say("The test is interrupted, and removes what it has created.")
     finally:
         complaints = remove(created, clusters)
-    for line in [*complaints, report.summary() + ("" if is_whole else "; the other cases did not run")]:
+    for line in [*complaints, report.summary() + ("" if is_whole else "; the other cases did not run")
+                 + (f"; {len(created.items)} things are not removed" if complaints else "")]:
         report.say(line)
     print(f"The report is {report.path}")
     return int(not is_whole or bool(complaints) or report.counts["FAILED"] > 0)
