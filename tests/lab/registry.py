@@ -687,7 +687,7 @@ TESTS = [
             quick("proxmox", 10, "proxmox", words="defaults snapshots move", megabytes=600),
             full("proxmox_storages", 30,
                  words="package quota conversion durability interrupted_rollback templates other_storages container "
-                       "odd_names wide_names tpm destroyed degraded advice hung unmounted", needs="loop strace", megabytes=600),
+                       "odd_names wide_names odd_sizes tpm destroyed degraded advice hung unmounted", needs="loop strace", megabytes=600),
             full("proxmox_tasks", 55,
                  words="rollback_space half_rolled_back durable_copies lost_copy large_qcow2 parallel_clones late_datastore",
                  needs="nft strace", megabytes=700),

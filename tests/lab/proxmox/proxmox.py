@@ -20,7 +20,7 @@ from cluster import Cluster, main_guard
 
 PARTS = {part.__name__: part for part in (
     pve_storages.defaults, pve_storages.package, pve_storages.quota, pve_storages.conversion, pve_storages.durability,
-    pve_disks.snapshots, pve_disks.tpm, pve_disks.interrupted_rollback, pve_disks.templates, pve_disks.other_storages,
+    pve_disks.snapshots, pve_disks.tpm, pve_disks.odd_sizes, pve_disks.interrupted_rollback, pve_disks.templates, pve_disks.other_storages,
     pve_disks.other_content, pve_disks.container, pve_disks.odd_names, pve_disks.wide_names, pve_disks.destroyed,
     pve_tasks.rollback_space, pve_tasks.half_rolled_back, pve_tasks.durable_copies, pve_tasks.lost_copy,
     pve_tasks.large_qcow2, pve_tasks.parallel_clones, pve_tasks.late_datastore,

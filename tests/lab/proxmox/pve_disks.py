@@ -98,6 +98,16 @@ def tpm(lab):
     nothing_is_left(node, "dc", 202)
 
 
+def odd_sizes(lab):
+    """An imported disk has any number of sectors, and QEMU starts only with whole pages."""
+    node = lab.east1
+    volid = node("vdisk_alloc", "dc", 204, None, None, 4097)
+    expect((size := os.path.getsize(node.file(volid))) == 4 * MIB + 4096, f"the new disk has {size} bytes")
+    node("volume_resize", volid, 5 * MIB + 1024, 0)
+    expect((size := os.path.getsize(node.file(volid))) == 5 * MIB + 4096, f"the enlarged disk has {size} bytes")
+    node("vdisk_free", volid)
+
+
 def destroyed(lab):
     """A guest that was once rolled back is destroyed, and comes back as the how-to says."""
     node, other, distcloud = lab.east1, lab.east2, lab.cluster.distcloud

@@ -321,7 +321,13 @@ sub _preallocate ($class, $storeid, $scfg, $volname, $kib) {
     die("cannot create $volname: " . $error =~ s/\n\z//r . "\n");
 }
 
+# With O_DIRECT on the mount, QEMU writes no raw image that ends within a page.
+sub _whole_pages ($bytes) {
+    return $bytes + -$bytes % 4096;
+}
+
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @more) {
+    $kib = _whole_pages($kib * 1024) / 1024 if $format eq 'raw';
     my $in_steps = $lock{afterwards} && $format eq 'qcow2' && ($scfg->{preallocation} // '') ne 'off';
     my $volname = $class->SUPER::alloc_image($storeid, $scfg, $vmid, $format, $name, $in_steps ? 0 : $kib, @more);
     my $path = $class->filesystem_path($scfg, $volname);
@@ -436,6 +442,7 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = undef, @
     Distcloud::Proxmox::Homes::refuse_if_lost($path);
     die "$volname is a raw disk that the guest reaches by NBD, which cannot grow while it is open: stop the guest first\n"
         if $running && $class->_is_raw($volname) && Distcloud::Proxmox::Disks::is_exported($path, 1);
+    $size = _whole_pages($size) if !$running && $class->_is_raw($volname);
     my $is_left_to_qemu = $class->SUPER::volume_resize(_unallocated($scfg), $storeid, $volname, $size, $running, @more);
     Distcloud::Proxmox::Listing::remember($path, $running ? trusted($size) : undef);
     return $is_left_to_qemu;
