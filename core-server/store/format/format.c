@@ -465,7 +465,7 @@ static uint32_t table_checksum(struct kv_span v)
 static int get_table(struct kv *kv, const struct key *k, struct leaf *out, uint32_t *checksum)
 {
 	struct kv_span v;
-	struct cursor c;
+	struct cursor c = { 0 };
 	unsigned page = 0;
 	int rc = kv_get(kv, key_span(k), &v);
 
@@ -782,7 +782,7 @@ int format_put_chunk(struct kv *kv, uint64_t chunk, const uint64_t *bits)
 int format_get_holes(struct kv *kv, struct grains *out)
 {
 	struct key k = make_key('H', 0, 0, 0);
-	struct cursor c;
+	struct cursor c = { 0 };
 	uint32_t file = 0;
 	int rc = get_value(kv, &k, &c);
 
