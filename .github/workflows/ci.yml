@@ -19,7 +19,11 @@ jobs:
       options: --privileged --init --volume /dev:/dev
     steps:
       - name: Install what the checkout and .ci/run need to begin
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make bzip2
+      - uses: mamba-org/setup-micromamba@v2 # .ci/install-toolchain takes GCC and CMake from conda-forge
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases

@@ -57,7 +57,7 @@ class Harness(unittest.TestCase):
 
     def suite(self, *tests):
         """tests: (name, shell script, more words for dc_test)"""
-        lines = ["cmake_minimum_required(VERSION 3.25)", "project(small NONE)", "enable_testing()",
+        lines = ["cmake_minimum_required(VERSION 4.4)", "project(small NONE)", "enable_testing()",
                  f"set(PROJECT_SOURCE_DIR [[{SOURCE}]])", "include(${PROJECT_SOURCE_DIR}/tests/suite.cmake)"]
         for name, script, words in tests:
             (self.top / name).write_text(script)

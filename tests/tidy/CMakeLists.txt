@@ -8,6 +8,8 @@ if(NOT DC_SANITIZE)
 	dc_test(format COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/format.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check COMPUTES NEEDS clang-format-19)
 	dc_test(lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint LABELS tidy COMPUTES SECONDS 700 LIMIT 5000) # with an empty cache
+	dc_test(debian_compiler COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/debian_compiler.py ${CMAKE_SOURCE_DIR}
+		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy COMPUTES SECONDS 30 NEEDS /usr/bin/gcc)
 	dc_test(terms COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/terms.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(guides COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${CMAKE_SOURCE_DIR}

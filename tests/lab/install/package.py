@@ -62,7 +62,7 @@ class Upgrader(Follower):
         self.new = build_package(ROOT)
         check_contents(self.new)
         tree = os.path.realpath(f"{programs_of(PREVIOUS, 'distcloud')}/../../..")
-        self.old = build_package(tree, DC_COMMIT=f"0.g{PREVIOUS}")
+        self.old = build_package(tree, DC_COMMIT=f"0.g{PREVIOUS}", CC="/usr/bin/gcc")
         self.oldest = programs_of(WITHOUT_LEVELS, "distcloud-core")
         self.make_machines("/")
         for m in self.machines.values():

@@ -1,4 +1,5 @@
-/* The guard in tests/unit/fork_guard.c, which only the address sanitizer's build has. */
+/* Criterion forks each test while another of its threads allocates, and the child calls malloc before its
+ * exec. So the address sanitizer has to lock its allocator around a fork, which that of GCC 12 does not. */
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdatomic.h>
