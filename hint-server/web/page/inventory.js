@@ -94,7 +94,8 @@ function sayScrubs(disks) {
 
 function saySpace({ total, free }, classes, disks) {
   if (!total) return ["No core server has told its size yet."];
-  const gauges = classes?.map((one) => html("div", {}, ...gauge(one), ` in class ${one.name}`)) ?? gauge({ free, total });
+  const gauges = classes?.map((one) => html("div", {}, html("b", {}, `class ${one.name}`), html("div", {}, ...gauge(one))))
+    ?? gauge({ free, total });
   return [...gauges, html("small", {}, "What fits with all its copies, as df says it.",
     disks.some((disk) => !disk.up && !disk.drained) ? bad(" That assumes that the missing disks return.") : "")];
 }

@@ -135,6 +135,7 @@ def space_is_told(cluster):
         wait_for("the page to tell the classes", lambda: all(
             f"class {name}" in "".join(browser.texts(part))
             for part, name in (("#space", "default"), ("#space", "bulk"), ("#disks", "bulk"))), 60, 0.5)
+        expect(browser.texts("#space")[0].startswith("class "), "a class's name does not stand above its figure")
         expect(not browser.errors(), "the page has errors")
 
 
