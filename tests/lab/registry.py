@@ -650,6 +650,7 @@ TESTS = [
             needs="tun qemu-system-x86_64"),
     *script("vm/hypervisor_calls.py", full("hypervisor_calls", 15)),
     *script("vm/guest.py", soak("guest", "a virtual machine boots on the mount, and sites die under it", env="LAB_SMALL=yes")),
+    *script("install/readme_session.py", full("readme_session", 15)),
     *script("vm/first_guest.py", full("first_guest", 40, limit=1200), needs="qemu-system-x86_64 syslinux"),
     *script("vm/migration.py", quick("migration", 40, "migration", limit=1200), needs="tun bird"),
 
@@ -777,6 +778,9 @@ TESTS = [
             soak("nbd-libvirt",
                  "a guest on NBD under a recent libvirt is started twice, migrates, and outlives 100 kills of its access "
                  "server"),
+            needs="qemu-system-x86_64"),
+    *script("nbd/disk_pages.py",
+            soak("how-to-disks", "a guest's disk is enlarged and throttled by their pages, on the mount and by NBD"),
             needs="qemu-system-x86_64"),
     *script("nbd/nbd_keeper.py",
             soak("nbd-keeper", "NBD is turned on under the keeper of 0.2.0, which is then replaced", words="b82d76bf")),

@@ -18,6 +18,8 @@ PARTS = ("tutorial", "how-to", "reference", "internals")
 CELL_WORDS = 20
 MANUAL_WORDS = 73000    # as wc counts them
 UNCOUNTED = "docs/internals/traps.md"   # it has to grow with each fault that is found
+DANGERS = "docs/reference/known-dangers.md"
+TEST_LISTS = ("tests/sim/scenarios/*table.def", "tests/sim/seeds.txt")
 PAGE = re.compile(r"(?<![\w/.*{}-])[\w/.-]*\w\.md\b")
 INSTALLED = "/usr/share/doc/distcloud/"
 WRITE_REPORTS = ("bench/distance",)     # in Markdown, which are no pages
@@ -63,6 +65,16 @@ def long_cells(path, text):
                     yield f"{path}:{number}: a cell of {words} words; beyond {CELL_WORDS}, write prose or a list"
 
 
+def unknown_tests(root, text):
+    """Each row of the known dangers names tests that exist: as a file, or as a word in one."""
+    files = subprocess.run(["git", "-C", root, "ls-files", "tests"], capture_output=True, text=True, check=True).stdout.split()
+    known = {os.path.basename(path).removesuffix(".steps") for path in files}
+    for row in re.findall(r"^\| (?!danger |--- ).*", text, re.M):
+        for name in re.findall("`(.*?)`", row.split("|")[2]) or ["no test"]:
+            if name not in known and subprocess.run(["git", "-C", root, "grep", "-qwF", name, "--", *TEST_LISTS]).returncode:
+                yield f"{DANGERS}: there is no test {name}"
+
+
 def main():
     root = sys.argv[1]
     files = subprocess.run(["git", "-C", root, "ls-files"], capture_output=True, text=True, check=True).stdout.split()
@@ -73,6 +85,7 @@ def main():
             found += missing_pages(path, text, files)
         if path.endswith(".md") and (path.startswith("docs/") or path == "README.md"):
             found += long_cells(path, text)
+    found += unknown_tests(root, texts[DANGERS])
     words = sum(len(text.split()) for path, text in texts.items()
                 if path.startswith("docs/") and path.endswith(".md") and path != UNCOUNTED)
     if words > MANUAL_WORDS:

@@ -1,88 +1,20 @@
 #!/usr/bin/env python3
 """Types docs/tutorial/first-guest.md into two terminals, and compares what they say with what it shows (pages.py).
 
-The programs are built and the packages installed already. So `make demo` and `make demo-stop` run only the last line of
-their recipes, and the line for apt is only checked.
+The packages are installed already, so the line for apt is only checked.
 
 usage: first_guest.py BINDIR DIRECTORY
 """
 
 import os
-import pty
-import re
-import select
-import shutil
-import signal
-import subprocess
 import sys
-import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab import folders
 from lab.install.cities import expect
 from lab.install.pages import Page, shows
+from lab.install.terminals import in_a_clone
 from lab.vm.writing_guest import kernel
 from cluster import Cluster, Failure, main_guard, run, wait_for
-
-SHELL_PROMPT = "shell$ "
-PROMPTS = (SHELL_PROMPT, "guest# ", "(qemu) ")
-CONTROL = re.compile(r"\x1b(\[[\d;?]*[A-Za-z]|c)|\r")
-SECONDS = 300
-SHELL = f"PS1='{SHELL_PROMPT}' PS2=" + r"""
-sudo() { "$@"; }
-make() { $(sed -n "/^$1:/,/^$/p" Makefile | sed -n 's|^\t@$(SUDO) ||; s|$(BUILD)/|build/release/|p'); }
-"""
-
-
-class Terminal:
-    def __init__(self, clone):
-        self.pid, self.fd = pty.fork()
-        if self.pid == 0:
-            os.chdir(clone)
-            os.execvpe("bash", ["bash", "--noediting", "--rcfile", "shellrc"], {"PATH": os.environ["PATH"], "TERM": "dumb"})
-        self.until_prompt()
-
-    def press(self, keys):
-        os.write(self.fd, keys.encode())
-
-    def until_prompt(self):
-        """What comes before it."""
-        raw, end = b"", time.monotonic() + SECONDS
-        while True:
-            said = CONTROL.sub("", raw.decode(errors="replace"))
-            for prompt in PROMPTS:
-                if said.endswith(prompt):
-                    return said.removesuffix(prompt)
-            if not select.select([self.fd], [], [], max(0, end - time.monotonic()))[0]:
-                raise Failure(f"no prompt has come after:\n{said}")
-            raw += os.read(self.fd, 1 << 16)
-
-    def type(self, commands):
-        """What they say, without their echo."""
-        said = ""
-        for command in commands.replace("\\\n", "").splitlines():
-            self.press(f"{command}\n")
-            said += self.until_prompt().partition("\n")[2]
-        print(f"{commands}{said}", flush=True)
-        return said
-
-    def close(self):
-        os.kill(self.pid, signal.SIGHUP)
-        os.close(self.fd)
-        os.waitpid(self.pid, 0)
-
-
-def make_clone(cluster):
-    """A directory that looks like a built clone, with the guest's kernel downloaded."""
-    clone = os.path.join(cluster.root, "clone")
-    links = {"tests": f"{folders.SOURCE}/tests", "Makefile": f"{folders.SOURCE}/Makefile",
-             "build/release/bin": os.path.abspath(cluster.bindir), "build/guest/kernel": kernel(cluster)}
-    for name, target in links.items():
-        os.makedirs(os.path.dirname(f"{clone}/{name}"), exist_ok=True)
-        os.symlink(target, f"{clone}/{name}")
-    with open(f"{clone}/shellrc", "w") as f:
-        f.write(SHELL)
-    return clone
 
 
 def follow(page, terminals):
@@ -116,15 +48,8 @@ def follow(page, terminals):
 
 
 def test(cluster):
-    page, clone = Page("tutorial/first-guest"), make_clone(cluster)
-    terminals = {name: Terminal(clone) for name in ("first", "second")}
-    try:
-        follow(page, terminals)
-    finally:
-        for terminal in terminals.values():
-            terminal.close()
-        subprocess.run(["tests/lab/demo", "stop", "build/release/bin", "build/demo"], cwd=clone, timeout=SECONDS)
-    shutil.rmtree(clone)
+    with in_a_clone(cluster, ("first", "second"), {"build/guest/kernel": kernel(cluster)}) as terminals:
+        follow(Page("tutorial/first-guest"), terminals)
 
 
 if __name__ == "__main__":
