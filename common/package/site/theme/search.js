@@ -16,9 +16,10 @@ const SYNONYMS = {
   dmcrypt: "luks", ec: "erasure", blacklist: "fence", auth: "authentication",
 };
 const SYNONYM_WEIGHT = 0.7;
-const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1};
+const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1, names: 1};
 // These pages mention nearly everything, and are seldom what an administrator looks for.
-const BACKGROUND = /^internals\/|\/(release-notes|measurements|known-limits)$/, BACKGROUND_WEIGHT = 0.5;
+const BACKGROUND = /^internals\/|\/(release-notes|measurements|known-limits|known-dangers)$/, BACKGROUND_WEIGHT = 0.5;
+const WITHOUT_NAME_WEIGHT = 0.1; // of a section that lacks a name of the query, which others have
 const HITS_MAX = 20, EXCERPT_WORDS = 36;
 
 const stems = new Map([["monitoring", "monitoring"]]); // it has nothing to do with Ceph's monitors
@@ -31,12 +32,18 @@ function terms(text) {
   return (text.toLowerCase().match(/[\p{L}\d]+/gu) ?? []).filter(word => lunr.stopWordFilter(word)).map(stem);
 }
 
+// Commands, options and codes, such as ok-to-stop or --since. Their parts are often too common to find them.
+function names(text) {
+  const found = text.toLowerCase().match(/[\p{L}\d]+(?:-[\p{L}\d]+)+|(?<=--)\p{L}+/gu) ?? [];
+  return found.map(name => `-${name}`);
+}
+
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 const synonyms = new Map(Object.entries(SYNONYMS).map(([word, ours]) => [stem(word), terms(ours)]));
 
 const sections = PAGES.flatMap(page => page.sections.map(section => ({...section, page, fields: {
   title: terms(page.sections[0].heading), labels: terms(`${page.labels} ${page.path.split("/").pop()}`),
-  heading: terms(section.heading), text: terms(section.text),
+  heading: terms(section.heading), text: terms(section.text), names: names(`${section.heading} ${section.text}`),
 }})));
 
 const builder = new lunr.Builder();
@@ -70,11 +77,13 @@ function adjacency(section, wanted) {
 
 function search(query) {
   const wanted = terms(query), matched = new Set(), pages = new Map();
-  const byTerm = [...new Set(wanted)].map(term => scoreTerm(term, matched));
+  const known = names(query).filter(term => lookUp({term}).length);
+  const byTerm = [...new Set([...wanted, ...known])].map(term => scoreTerm(term, matched));
   for (const section of sections) {
     const scores = byTerm.map(scores => scores.get(section)).filter(Boolean);
     if (!scores.length) continue;
-    const weight = BACKGROUND.test(section.page.path) ? BACKGROUND_WEIGHT : 1;
+    const weight = (BACKGROUND.test(section.page.path) ? BACKGROUND_WEIGHT : 1)
+      * (known.every(name => section.fields.names.includes(name)) ? 1 : WITHOUT_NAME_WEIGHT);
     const score = sum(scores) * scores.length * (1 + adjacency(section, wanted)) * weight;
     if (score > (pages.get(section.page)?.score ?? 0)) pages.set(section.page, {section, score});
   }
@@ -89,7 +98,7 @@ function element(tag, ...children) {
 
 // The stretch of the text that has the most different matches.
 function excerpt(text, matched) {
-  const words = text.split(" "), found = words.map(word => terms(word).filter(term => matched.has(term)));
+  const words = text.split(" "), found = words.map(word => [...terms(word), ...names(word)].filter(term => matched.has(term)));
   const counts = found.map((here, i) => here.length && new Set(found.slice(i, i + EXCERPT_WORDS / 2).flat()).size);
   const from = Math.max(0, counts.indexOf(Math.max(...counts)) - EXCERPT_WORDS / 4), to = from + EXCERPT_WORDS;
   const shown = words.slice(from, to).flatMap((word, i) => [found[from + i].length ? element("mark", word) : word, " "]);
