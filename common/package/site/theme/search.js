@@ -6,7 +6,7 @@
 const SYNONYMS = {
   osd: "disk", drive: "disk", hdd: "spinning", nvme: "ssd", wal: "journal", db: "index",
   mon: "hint vote", monitor: "hint vote", mds: "hint catalog", tiebreaker: "witness", arbiter: "witness",
-  node: "machine", host: "machine", datacenter: "site", daemon: "server", crush: "placement",
+  node: "machine", host: "machine", server: "machine", datacenter: "site", daemon: "server", crush: "placement",
   pool: "project", tenant: "project", qos: "limit throttle", rbd: "image", volume: "image", vm: "guest",
   cephfs: "mount posix", cephx: "certificate key", keyring: "certificate key", cephadm: "bootstrap join",
   backfill: "rebuild rebalance", resilver: "rebuild", noout: "pause", nearfull: "full enospc", capacity: "space",
@@ -15,6 +15,8 @@ const SYNONYMS = {
   unfound: "lost", replica: "copy", ram: "memory", rm: "remove delete", ls: "list",
   dmcrypt: "luks", ec: "erasure", blacklist: "fence", auth: "authentication",
 };
+// Words of a question that say nothing about its subject.
+const FILLERS = /\b(much|many|needs?|want|used|using|should|old|existing)\b/gi;
 const SYNONYM_WEIGHT = 0.7;
 const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1, names: 1};
 // These pages mention nearly everything, and are seldom what an administrator looks for.
@@ -76,7 +78,8 @@ function adjacency(section, wanted) {
 }
 
 function search(query) {
-  const wanted = terms(query), matched = new Set(), pages = new Map();
+  const essential = terms(query.replace(FILLERS, " "));
+  const wanted = essential.length > 1 ? essential : terms(query), matched = new Set(), pages = new Map();
   const known = names(query).filter(term => lookUp({term}).length);
   const byTerm = [...new Set([...wanted, ...known])].map(term => scoreTerm(term, matched));
   for (const section of sections) {
