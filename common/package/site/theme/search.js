@@ -6,7 +6,8 @@
 const SYNONYMS = {
   osd: "disk", drive: "disk", hdd: "spinning", nvme: "ssd", wal: "journal", db: "index",
   mon: "hint vote", monitor: "hint vote", mds: "hint catalog", tiebreaker: "witness", arbiter: "witness",
-  node: "machine", host: "machine", server: "machine", datacenter: "site", daemon: "server", crush: "placement",
+  node: "machine", host: "machine", server: "machine", datacenter: "site",
+  datacentre: "site", center: "centre site", centre: "site", city: "site", daemon: "server", crush: "placement",
   pool: "project", tenant: "project", qos: "limit throttle", rbd: "image", volume: "image", vm: "guest",
   cephfs: "mount posix", cephx: "certificate key", keyring: "certificate key", cephadm: "bootstrap join",
   backfill: "rebuild rebalance", resilver: "rebuild", noout: "pause", nearfull: "full enospc", capacity: "space",
