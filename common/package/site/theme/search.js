@@ -15,9 +15,10 @@ const SYNONYMS = {
   email: "mail", snap: "snapshot", rollback: "roll", mirror: "asynchronous", inconsistent: "bad scrub",
   unfound: "lost", replica: "copy", ram: "memory", rm: "remove delete", ls: "list",
   dmcrypt: "luks", ec: "erasure", blacklist: "fence", auth: "authentication",
+  customer: "project quota", grow: "bigger", enlarge: "bigger", running: "live", move: "migrate",
 };
 // Words of a question that say nothing about its subject.
-const FILLERS = /\b(much|many|needs?|want|used|using|should|old|existing)\b/gi;
+const FILLERS = /\b(much|many|needs?|want|used|using|should|old|existing|permanently|another|left)\b/gi;
 const SYNONYM_WEIGHT = 0.7;
 const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1, names: 1};
 // These pages mention nearly everything, and are seldom what an administrator looks for.
