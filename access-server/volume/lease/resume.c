@@ -133,7 +133,8 @@ static void replay_ends(struct file *f)
 {
 	const struct row_file was = *f->ledger.row;
 
-	if (was.sized)
+	/* Only the catalog has a snapshot's times. No resync or move would copy a record of them. */
+	if (was.sized && !file_is_snapshot(f))
 		attr_restore_times(f, &(struct sizes){0, was.atime, was.mtime, was.ctime},
 		                   was.times_set & ROW_TIMES_SET);
 	file_inherited_no_more(f);
