@@ -65,6 +65,13 @@ static bool is_awaited_edge(const struct block *b)
 	return b->own && (has_edge_in(b->f->engine.waiting, b) || has_edge_in(b->f->blocks.no_room, b));
 }
 
+/* A release has to record a new size or times that were set, even if no replica can tell the record's version
+ * by then (trap A7). */
+static bool is_awaited_record(const struct block *b)
+{
+	return b->no == BLOCK_ATTR && (b->f->inode.size_dirty || b->f->inode.times_set);
+}
+
 /* Called between events, when no function has a pointer to a block. Blocks that must stay are moved to the
  * end of the list, so that the next call begins with others. That includes all blocks of a file that is being
  * scanned. */
@@ -78,7 +85,7 @@ void blocks_evict(struct volume *v)
 		struct file *f = b->f;
 
 		if ((f->blocks.learns && !keeps_evicted(f)) || f->blocks.scans || b->retain || b->lifts ||
-		    is_awaited_edge(b) || space_waits(f)) {
+		    is_awaited_edge(b) || is_awaited_record(b) || space_waits(f)) {
 			DL_DELETE(v->blocks.clean_lru, b);
 			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;

@@ -245,6 +245,8 @@ bool setattr_try(struct file *f, struct vol_req *req)
 		return truncate_try(f, req);
 	}
 	if (s->step <= STEP_TIMES && (req->valid & SETATTR_TIMES)) {
+		if (file_regular(f) && !block_known(f, BLOCK_ATTR))
+			return false;
 		if (file_regular(f))
 			attr_set_times(f, req);
 		else

@@ -235,6 +235,9 @@ bool fallocate_try(struct file *f, struct vol_req *req)
 	/* Blocks that recovery has not decided yet cannot be zeroed upon. */
 	if (f->recovery.partial)
 		return false;
+	/* It may change the size, or the note on a hole at the end. */
+	if (end + PAGE_BYTES > f->inode.current.size && !block_known(f, BLOCK_ATTR))
+		return false;
 	if (!(req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) || off >= f->inode.current.size) {
 		allocate(f, req, NULL);
 		return true;

@@ -239,7 +239,7 @@ bool write_try(struct file *f, struct vol_req *req)
 		vol_complete(v, req, rc);
 		return true;
 	}
-	if (!block_known(f, BLOCK_ATTR) && durable)
+	if (!block_known(f, BLOCK_ATTR) && (durable || end > f->inode.current.size))
 		return false;
 	if (rc == 0)
 		return false;

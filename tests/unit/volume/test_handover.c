@@ -479,10 +479,11 @@ Test(volume_handover, many_files_go_back_when_the_session_is_back)
 
 /* P6: who looks at the file from afar right after its first write waits for a round trip, not for the record
  * that would be written anyway after a while. */
-Test(volume_handover, size_is_told_as_soon_as_its_record_can_be_written)
+Test(volume_handover, times_are_told_as_soon_as_their_record_can_be_written)
 {
 	struct msg ask = {.type = MSG_TYPE_holder_attr}, r = {.type = MSG_TYPE_list_reply}, attr, data;
 
+	w.size = 4096;
 	w.quiet = true;
 	writes(opened(), 0, 4096, 1, 0);
 	attr = *asked(MSG_TYPE_list, 11);

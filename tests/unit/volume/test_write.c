@@ -403,12 +403,13 @@ Test(volume_write, a_server_out_of_reach_holds_up_no_repair_of_another)
 	cr_assert(strstr(w.trace, "31 seal\n"), "%s", w.trace);
 }
 
-/* P1: SYNC makes the size durable, too, when it is not known yet what its record follows on. */
+/* P1: SYNC makes the times durable, too, when it is not known yet what their record follows on. */
 Test(volume_write, sync_waits_for_the_attribute_record)
 {
 	struct msg *q, r = {.type = MSG_TYPE_list_reply};
 	struct vol_req *sync;
 
+	w.size = 4096;
 	w.quiet = true;
 	writes(opened(), 0, 4096, 1, 0);
 	q = asked(MSG_TYPE_list, 11);
@@ -430,6 +431,37 @@ Test(volume_write, sync_waits_for_the_attribute_record)
 	settle();
 	cr_assert_eq(rc_of(sync), 0);
 	cr_assert(strstr(w.trace, "11 write attr"));
+}
+
+static void expect_wait_for_attribute_record(struct vol_req *req)
+{
+	struct msg r = {.type = MSG_TYPE_list_reply, .list_reply.file = INO}, attr;
+
+	w.quiet = true;
+	again(req);
+	attr = *asked(MSG_TYPE_list, 11);
+	cr_assert_eq(attr.list.first, BLOCK_ATTR);
+	cr_assert_eq(rc_of(req), PENDING_RC);
+	answer(&attr, &r);
+	settle();
+	cr_assert_eq(rc_of(req), 0);
+}
+
+/* A7 */
+Test(volume_write, an_allocation_waits_for_the_attribute_record)
+{
+	struct vol_req *req = request(VOL_FALLOCATE, opened());
+
+	req->len = 4096;
+	expect_wait_for_attribute_record(req);
+}
+
+Test(volume_write, setting_times_waits_for_the_attribute_record)
+{
+	struct vol_req *req = request(VOL_SETATTR, opened());
+
+	req->valid = SETATTR_MTIME;
+	expect_wait_for_attribute_record(req);
 }
 
 /* The first write meets a later holder's seal. */
