@@ -66,10 +66,12 @@ static bool is_awaited_edge(const struct block *b)
 }
 
 /* A release has to record a new size or times that were set, even if no replica can tell the record's version
- * by then (trap A7). */
+ * by then (trap A7). The end of a replay may set them too. */
 static bool is_awaited_record(const struct block *b)
 {
-	return b->no == BLOCK_ATTR && (b->f->inode.size_dirty || b->f->inode.times_set);
+	const struct file *f = b->f;
+
+	return b->no == BLOCK_ATTR && (f->inode.size_dirty || f->inode.times_set || f->ledger.inherited);
 }
 
 /* Called between events, when no function has a pointer to a block. Blocks that must stay are moved to the

@@ -74,7 +74,8 @@ static void inval_held(struct file *f)
 {
 	bool needs_repair = f->blocks.no_room && f->blocks.unflushed &&
 	                    block_stale(f, f->blocks.unflushed->b) & file_slots(f);
-	bool held = ((f->recovery.partial || file_given_up(f)) && f->engine.waiting) || space_waits(f) ||
+	bool needs_recovery = f->recovery.partial || (f->blocks.learns && lag_lacks_replica(f));
+	bool held = ((needs_recovery || file_given_up(f)) && f->engine.waiting) || space_waits(f) ||
 	            needs_repair || reads_since(f, f->v->now - INVAL_HELD_FOR);
 
 	if (held)
