@@ -281,6 +281,34 @@ void damage_note_losses(struct dense *d)
 		                          !has_sound_replica(d, file, VIEW_ATTR, d->attributes_spoiled);
 }
 
+static bool is_only_on_damaged(const struct dense *d, const struct view_file *f, unsigned b)
+{
+	const struct view_replicas r = view_replicas(committed_view(d->c), f, b);
+	const struct version committed = committed_block(d->c, f, b).version;
+	bool damaged = false;
+
+	for (unsigned k = 0; k < SLOTS && f->place[b].at[k]; k++) {
+		if (core_is_damaged(f->place[b].at[k]))
+			damaged = true;
+		else if (version_cmp(r.rank[k].version, committed) >= 0)
+			return false;
+	}
+	return damaged;
+}
+
+/* A room that goes on alone may confirm a write on one disk. P19 needs another replica that is current. */
+void damage_note_single_copies(struct dense *d)
+{
+	const struct history *h = &d->c->hist;
+
+	for (uint32_t file = 0; file < h->files && d->c->shape.small; file++) {
+		const struct view_file *f = dense_file(d, file);
+
+		for (uint32_t page = 0; f && page < hist_file_blocks(h) * BLOCK_PAGES; page++)
+			d->page[file][page].lost |= is_only_on_damaged(d, f, page / BLOCK_PAGES);
+	}
+}
+
 bool damage_risks_images(const struct dense *d)
 {
 	for (uint32_t file = 0; file < d->c->hist.files && d->spoiled; file++)

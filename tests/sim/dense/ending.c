@@ -158,6 +158,7 @@ static void mend(struct dense *d)
 	/* Until the leader has heard of a lost disk, a drain may still leave a file on that one alone. */
 	if (c->shape.small && d->disk_lost)
 		stage_wait(c, 3 * c->shape.session_timeout);
+	damage_note_single_copies(d);
 	give_up_images(d);
 	cl = stage_client(c, 1 + d->settings->seed % c->shape.sites);
 	for (uint32_t file = 0; file < c->hist.files; file++)

@@ -92,6 +92,7 @@ void faults_end_all(struct dense *d);
 
 bool damage_play(struct dense *d, const struct step *s);
 void damage_note_losses(struct dense *d); /* after each step */
+void damage_note_single_copies(struct dense *d); /* at the end */
 bool damage_risks_images(const struct dense *d); /* a page of a snapshot may have no good copy */
 bool damage_left_nothing(const struct dense *d, uint64_t ino); /* no accepted loss can free it */
 bool damage_blocks_recovery(const struct dense *d, uint32_t file); /* too few replicas are complete */
