@@ -116,7 +116,7 @@ static bool may_differ(const struct cluster *c, const char *text)
 
 	CHECK(named && sscanf(named, "server=%u", &id) == 1);
 	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
-		if ((n->replaced && n->image) || (n->rotted && n->id == id))
+		if (n->went_back || (n->rotted && n->id == id))
 			return true;
 	return c->replicas_altered;
 }
