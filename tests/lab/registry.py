@@ -650,7 +650,7 @@ TESTS = [
             needs="tun qemu-system-x86_64"),
     *script("vm/hypervisor_calls.py", full("hypervisor_calls", 15)),
     *script("vm/guest.py", soak("guest", "a virtual machine boots on the mount, and sites die under it", env="LAB_SMALL=yes")),
-    *script("install/readme_session.py", full("readme_session", 15)),
+    *script("front_page/readme_session.py", full("readme_session", 15)),
     *script("vm/first_guest.py", full("first_guest", 40, limit=1200), needs="qemu-system-x86_64 syslinux"),
     *script("vm/migration.py", quick("migration", 40, "migration", limit=1200), needs="tun bird"),
 

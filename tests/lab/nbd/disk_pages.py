@@ -19,7 +19,7 @@ from lab.nbd.nbd_lab import expect
 from lab.vm import backports, hypervisor
 from lab.vm.hypervisor import DATASTORE
 from lab.vm.libvirt_guest import SKIPPED
-from lab.vm.libvirt_page import DOMAIN, type_in
+from lab.vm.page_guest import DOMAIN, type_in
 from cluster import main_guard, run
 
 IMAGE = "vm/web/disk0.raw"

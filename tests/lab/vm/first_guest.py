@@ -12,7 +12,7 @@ import sys
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install.cities import expect
 from lab.install.pages import Page, shows
-from lab.install.terminals import in_a_clone
+from lab.front_page.terminals import in_a_clone
 from lab.vm.writing_guest import kernel
 from cluster import Cluster, Failure, main_guard, run, wait_for
 

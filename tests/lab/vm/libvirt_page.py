@@ -14,19 +14,10 @@ from lab.install.pages import Page, shows
 from lab.snapshots.backing_up import backup, new_target
 from lab.snapshots.images import is_not_yet
 from lab.vm import hypervisor
-from lab.vm.hypervisor import DATASTORE
 from lab.vm.libvirt_guest import SHARED, SKIPPED, hypervisors
+from lab.vm.page_guest import DOMAIN, type_in
 from cluster import Cluster, main_guard, run, wait_for
 from drill.guard import expect
-
-DOMAIN = """<domain type='qemu'><name>web</name><memory unit='MiB'>32</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
-<devices>{disk}</devices></domain>
-"""
-
-
-def type_in(host, commands, name="web"):
-    """The hypervisors of the lab have no ssh."""
-    return host.run("sh", "-ec", commands.replace("/datastore", DATASTORE).replace("web", name).replace("qemu+ssh", "qemu+tcp"))
 
 
 def write(host, name, pattern):

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab import folders
 from lab.install.cities import expect
 from lab.install.pages import shows
-from lab.install.terminals import in_a_clone
+from lab.front_page.terminals import in_a_clone
 from cluster import Cluster, main_guard, wait_for
 
 
