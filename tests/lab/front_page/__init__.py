@@ -1,1 +1,1 @@
-"""Guests under QEMU and libvirt."""
+"""The session that README.md shows."""
