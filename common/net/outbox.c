@@ -362,13 +362,14 @@ void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now)
 	pump(o, now);
 }
 
-void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now)
+void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now, bool calm)
 {
 	struct msg m = own_frame(o, MSG_TYPE_pong);
 
 	m.level = (uint8_t)MIN(ping->level, o->levels->known);
 	m.id = ping->id;
 	m.pong.arrived = (uint64_t)now;
+	m.pong.calm = calm;
 	m.pong.site = o->compressor ? o->compressor->site : 0;
 	tx_add(&o->tx, &m);
 }

@@ -36,7 +36,7 @@ MUST_CHECK int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit
 /* Somebody waits for the requests that change this file. */
 void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now);
 void outbox_ping(struct outbox *o, nsec_t now);
-void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
+void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now, bool calm); /* as in MSG_PONG */
 /* `resent` and `rtt` are TCP's, as in struct window_answer. */
 void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
                      nsec_t rtt);

@@ -11,8 +11,9 @@
 /* reason: enum hello_no_reason; cluster and wire_version: of the server that refuses. text: for people. */
 #define MSG_HELLO_NO(X) X(u8, reason) X(u64, cluster) X(u32, wire_version) X(span, text)
 
-/* At the level of its ping. arrived: when that did, by a clock of any origin. site: of who answers; 0: none. */
-#define MSG_PONG(X) X(u64, arrived, 26) X(u16, site, 27)
+/* At the level of its ping. arrived: when that did, by a clock of any origin. site: of who answers; 0: none.
+ * calm: it has neither sent nor received a small write of late. */
+#define MSG_PONG(X) X(u64, arrived, 26) X(u16, site, 27) X(u8, calm, 30)
 /* `bytes` of a payload of `total` follow this frame, bare. After the last part of a lane comes the frame of
  * that `type` whose payload it is, with header and body only. compressed: if not 0, so many bytes follow
  * instead, which are one zstd frame (common/net/compressor.h). */

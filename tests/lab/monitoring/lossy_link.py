@@ -148,6 +148,7 @@ def test(cluster):
         wait_for("the mounts", lambda: all(os.path.ismount(m.mount) for m in world.machines))
         chooses_bbr(a, b)
         names_loss(a, b, c, dead)
+        chooses_bbr(a, b)       # those writes have restarted it, by way of Reno
         names_costs(a, c)
         wait_for("the warnings to end", lambda: not warned(c), 120, 1)
         lock_is_lifted(b)

@@ -118,7 +118,7 @@ static void take(struct simlink *l, struct stream *s, struct msg *m)
 	struct stream *back = stream_get(l, s->to, s->from);
 
 	if (m->type == MSG_TYPE_ping) {
-		outbox_answer(&back->out, m, node_clock(s->to));
+		outbox_answer(&back->out, m, node_clock(s->to), false);
 	} else if (m->type == MSG_TYPE_pong) {
 		outbox_answered(&back->out, m, node_clock(s->to), s->to->env.wall(&s->to->env), 0, 0);
 	} else if (m->level <= s->to->env.levels.known) {

@@ -39,6 +39,7 @@ static struct {
 	nsec_t overflowed;            /* for so long in all */
 	unsigned loss_permille;       /* by chance */
 	bool in_order;                /* what follows such a loss waits for its repetition */
+	bool tcp_tells;               /* its own round trip, as a real connection does */
 	bool idle;                    /* the senders only ping */
 	bool commits;                 /* each also sends a page in every round trip, beyond its window */
 	nsec_t tolerated;             /* the most that a window took for other people's queue */
@@ -94,6 +95,8 @@ static void turn(struct sender *s)
 		s->to_resend -= MIN(s->to_resend, window_chunk(&s->w));
 		if (net.free_at + net.rtt <= net.now)
 			window_link_empty(&s->w);
+		if (net.tcp_tells)
+			window_tcp_trip(&s->w, net.rtt + queued);
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
 		                                               (uint64_t)net.now, s->resent, net.rtt + queued});
 		s->first = (s->first + 1) % WINDOW_MARKS;
@@ -428,6 +431,29 @@ Test(window, takes_the_wait_for_a_lost_packet_for_no_queue)
 		run(2);
 		expect_full_and_short(8, 8 * NSEC_MSEC);
 	}
+}
+
+Test(window, fills_a_lossy_link_by_the_round_trips_of_tcp)
+{
+	begin(1000, 10, 1);
+	net.loss_permille = 10;
+	net.in_order = net.tcp_tells = true;
+	run(4);
+	expect_full_and_short(16, 5 * NSEC_MSEC);
+}
+
+Test(window, a_wide_one_keeps_a_longer_queue_until_it_is_narrow_again)
+{
+	begin(1000, 10, 2);
+	for (unsigned i = 0; i < net.senders; i++)
+		window_set_wide(&net.sender[i].w, true);
+	run(4);
+	expect_full_and_short(2, 5 * NSEC_MSEC);
+	cr_expect_gt(net.queue, 3 * NSEC_MSEC);
+	for (unsigned i = 0; i < net.senders; i++)
+		window_set_wide(&net.sender[i].w, false);
+	expect_full_and_short(1, 5 * NSEC_MSEC / 2);
+	cr_expect_eq(net.tolerated, 0);
 }
 
 Test(window, loss_alone_never_passes_for_a_foreign_queue)
