@@ -1,6 +1,6 @@
 dc_library(dc_base base/check.c base/err.c base/iobuf_sys.c base/mem.c base/log_sys.c base/trace.c base/clock_sys.c base/close_sys.c
 	base/blocking_sys.c base/descriptors_sys.c base/iobuf_shared_sys.c base/random.c base/hash.c base/text.c base/log_queue_sys.c LIBS Threads::Threads PkgConfig::XXHASH)
-dc_library(dc_wire wire/attr_record.c wire/catalog_requests.c wire/intent_log.c wire/inventory.c wire/level.c wire/msg.c wire/msg_check.c wire/msg_print.c wire/new_file.c wire/release.c
+dc_library(dc_wire wire/attr_record.c wire/catalog_requests.c wire/forward.c wire/intent_log.c wire/inventory.c wire/level.c wire/msg.c wire/msg_check.c wire/msg_print.c wire/new_file.c wire/release.c
 	wire/listings/last_known.c wire/scope.c wire/senders.c wire/snapshot.c wire/stale.c topology/replica_marks.c
 	topology/stale_servers.c LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_receipt wire/receipt.c LIBS dc_base PkgConfig::OPENSSL)

@@ -112,6 +112,8 @@ void core_report(struct server *s, struct server_report *r)
 	f->backup_full |= c->notes.full;
 	f->replica_reads = stats.reads;
 	f->replica_writes = stats.writes;
+	f->forwarded_bytes = stats.forwarded_bytes;
+	r->details.blocked_core = c->dials.blocked;
 }
 
 static bool run_file(struct admin_call *call, const struct core_file_request *in, struct core_file *out)

@@ -1,6 +1,6 @@
 /* What a core server notes of the catalog, for the day when there is none: the cluster maps, which say where
- * the blocks of its files lie, and the highest incarnation. From LEVEL_NOTES on. Nothing in a running cluster
- * depends on them. Pure, but for notes_load(). */
+ * the blocks of its files lie, and the highest incarnation. From LEVEL_NOTES on. A running cluster uses only
+ * the addresses in the newest map (dial_uv.h). Pure, but for notes_load(). */
 #pragma once
 
 #include "common/session/session.h"

@@ -170,6 +170,7 @@ void vol_report(struct volume *v, struct server_report *r)
 	f->stale_blocks = v->stale_blocks;
 	f->lost_pages = v->stats.lost_pages;
 	f->local_commits = v->stats.logged;
+	f->routes_closed = v->stats.routes_closed;
 	f->losses = vol_losses(v);
 	f->files_fenced = v->meter.files_fenced;
 	for (enum wait_reason reason = WAIT_LOOP; reason < WAIT_REASONS; reason++, f->reasons++) {

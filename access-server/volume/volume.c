@@ -11,6 +11,7 @@
 #define TURN_ITEMS 4096
 #define EXCEPTIONS_MAX 65536 /* what a core server accepts in one CLOSE */
 #define DEFAULT_BACKLOG (4u << 20)
+#define DEFAULT_RELAY_BYTES (256u << 10)
 #define DEFAULT_BUFFER ((uint64_t)256 << 20)
 
 /* --- life --- */
@@ -43,6 +44,8 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.buffer_bytes = DEFAULT_BUFFER;
 	if (v->config.backlog_bytes == 0)
 		v->config.backlog_bytes = DEFAULT_BACKLOG;
+	if (v->config.relay_bytes == 0)
+		v->config.relay_bytes = DEFAULT_RELAY_BYTES;
 	if (v->config.journal_slack_bytes == 0)
 		v->config.journal_slack_bytes = CAPACITY_PROMISED;
 	if (v->config.exceptions_max == 0)
@@ -97,6 +100,7 @@ void vol_free(struct volume *v)
 	names_fini(v);
 	locks_fini(v);
 	peers_free(v);
+	routes_free(v);
 	maps_free(v);
 	req_calls_free(v);
 	remote_free(v);
@@ -325,6 +329,9 @@ void vol_recv(struct volume *v, const struct msg *m)
 	case MSG_TYPE_changes_reply:
 		end_if_sealed(rpc_recv(v, m));
 		break;
+	case MSG_TYPE_route_reply:
+		route_answered(v, m);
+		break;
 	case MSG_TYPE_recall:
 		recall(v, m->recall.ino, m->recall.what, m->recall.to, m->recall.id);
 		break;
@@ -382,6 +389,7 @@ void vol_peer_down(struct volume *v, server_id_t peer)
 	vol_enter(v);
 	releases_peer_down(v, peer);
 	peer_disconnected(v, peer);
+	routes_peer_down(v, peer);
 	proofs_peer_down(v, peer);
 	fill_peer_down(v, peer);
 	quorums_peer_changed(v);

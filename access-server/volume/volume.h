@@ -22,6 +22,7 @@ struct volume_config {
 	uint8_t block_shift;             /* of new files; default BLOCK_SHIFT_DEFAULT */
 	uint64_t buffer_bytes;           /* write buffer; default 256 MiB */
 	uint64_t backlog_bytes;          /* of it, what a file may always have; default 4 MiB */
+	uint32_t relay_bytes;            /* smaller records and blocks are never relayed; default 256 KiB */
 	uint64_t journal_slack_bytes;    /* space asked of each core server in advance */
 	nsec_t stale_after;              /* a replica that is silent for so long becomes stale; default 1 s */
 	nsec_t repair_every;             /* how often background repair looks for work; default 2 s */
@@ -114,6 +115,7 @@ struct vol_stats {
 	uint64_t moves; /* moves asked for and completed here */
 	uint64_t acknowledged; /* records that core servers acknowledged */
 	uint64_t logged; /* records of intent logs */
+	uint64_t routes_closed; /* how often a relay was given up for a while */
 };
 /* --- for a server that is about to end --- */
 

@@ -1,5 +1,5 @@
 /* policy show, policy set: what happens when one of two data sites is away, the number of copies, compression
- * between sites, and the times of scrubs, rebuilds and the trash. */
+ * and relays between sites, and the times of scrubs, rebuilds and the trash. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
@@ -12,6 +12,7 @@ static const struct command_option option_alone = {.name = "alone", .has_value =
 static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
 static const struct command_option option_copies = {.name = "copies", .has_value = true};
 static const struct command_option option_compression = {.name = "compression", .has_value = true};
+static const struct command_option option_links = {.name = "links", .has_value = true};
 static const struct command_option option_scrub_every = {.name = "scrub-every", .has_value = true};
 static const struct command_option option_rebuild_after = {.name = "rebuild-after", .has_value = true};
 static const struct command_option option_trash = {.name = "trash", .has_value = true};
@@ -83,6 +84,9 @@ static const char *check_options(const struct ctl *c)
 
 	if (ctl_has(c, &option_copies) && !copies_given(c))
 		return "--copies takes 3, or 4 for two copies in each of two data sites";
+	if (ctl_has(c, &option_links) &&
+	    links_policy_named(ctl_value(c, &option_links)) == LINKS_POLICY_UNKNOWN)
+		return "--links takes uplink, pairs if each pair of sites has a link of its own, or direct";
 	FOR_EACH_TIME(t) {
 		if (!ctl_has(c, t->option) || seconds_given(ctl_value(c, t->option), t, &seconds))
 			continue;
@@ -111,6 +115,17 @@ static bool take_text(const struct ctl *c, const struct command_option *option, 
 	return ctl_has(c, option);
 }
 
+static void print_links(enum links_policy links)
+{
+	if (links == LINKS_POLICY_UPLINK)
+		puts("links:    uplink: a large write leaves its site once, and a core server forwards it");
+	else if (links == LINKS_POLICY_PAIRS)
+		puts("links:    pairs: large writes use the links to both other sites, which forward them to "
+		     "each other");
+	else if (links == LINKS_POLICY_DIRECT)
+		puts("links:    direct: an access server sends each copy itself");
+}
+
 static void print_policy(const struct cluster_policy *policy)
 {
 	if (policy->alone == ALONE_POLICY_GO_ON)
@@ -136,6 +151,8 @@ static void print_policy(const struct cluster_policy *policy)
 		puts("compression: on: file data is compressed between sites, unless the link is too fast");
 	else
 		puts("compression: off");
+	if (policy->has.links)
+		print_links(policy->links);
 	print_time(&time_settings[TIME_SCRUB], policy->has.scrub_every_s, policy->scrub_every_s);
 	print_time(&time_settings[TIME_REBUILD], policy->has.rebuild_after_s, policy->rebuild_after_s);
 	print_time(&time_settings[TIME_TRASH], policy->has.trash_s, policy->trash_s);
@@ -150,6 +167,7 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	in.has.alone = take_text(c, &option_alone, &in.alone);
 	in.has.prefer = take_text(c, &option_prefer, &in.prefer);
 	in.has.compression = take_text(c, &option_compression, &in.compression);
+	in.has.links = take_text(c, &option_links, &in.links);
 	in.has.scrub_every_s = take_time(c, &time_settings[TIME_SCRUB], &in.scrub_every_s);
 	in.has.rebuild_after_s = take_time(c, &time_settings[TIME_REBUILD], &in.rebuild_after_s);
 	in.has.trash_s = take_time(c, &time_settings[TIME_TRASH], &in.trash_s);
@@ -160,7 +178,8 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 		                 "see distcloud policy set --help");
 	if (in.has.trash_s && (code = trash_confirm_time(c, in.trash_s)) != CTL_OK)
 		return code;
-	if (!(in.copies            ? CALL_LEADER_ABOUT(c, "policy", policy_copies, &in, &policy)
+	if (!(in.has.links         ? CALL_LEADER_ABOUT(c, "policy", policy_links, &in, &policy)
+	      : in.copies          ? CALL_LEADER_ABOUT(c, "policy", policy_copies, &in, &policy)
 	      : sets_a_time(c)     ? CALL_LEADER_ABOUT(c, "policy", policy_times, &in, &policy)
 	      : in.has.compression ? CALL_LEADER_ABOUT(c, "policy", policy_compression, &in, &policy)
 	                           : CALL_LEADER_ABOUT(c, "policy", policy, &in, &policy)))
@@ -174,11 +193,11 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 {
 	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression) ||
-	    ctl_has(c, &option_copies) || sets_a_time(c))
+	    ctl_has(c, &option_links) || ctl_has(c, &option_copies) || sets_a_time(c))
 		return ctl_policy_show(c, none);
 	return fail_with(CTL_USAGE,
-	                 "policy set needs --alone, --prefer, --copies, --compression, --scrub-every, "
-	                 "--rebuild-after or --trash; see distcloud policy set --help");
+	                 "policy set needs --alone, --prefer, --copies, --compression, --links, "
+	                 "--scrub-every, --rebuild-after or --trash; see distcloud policy set --help");
 }
 
 const struct command command_policy_show = {
@@ -187,9 +206,9 @@ const struct command command_policy_show = {
 	.summary = "scrubs, rebuilds, the trash, two sites, copies, compression",
 	.help = "usage: distcloud policy show\n\n"
 	        "Says what happens when one of exactly two data sites is away, whether file data is\n"
-	        "compressed between sites, how often disks are scrubbed, when a dead one is rebuilt, and\n"
-	        "how long deleted files are kept. It gives the number of copies, and says if four have\n"
-	        "no effect.\n",
+	        "compressed and relayed between sites, how often disks are scrubbed, when a dead one is\n"
+	        "rebuilt, and how long deleted files are kept. It gives the number of copies, and says if\n"
+	        "four have no effect.\n",
 	.results = RESULT(cluster_policy),
 	.run = ctl_policy_show,
 };
@@ -197,7 +216,8 @@ const struct command command_policy_show = {
 static const char policy_set_help[] =
 	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n"
 	"                            [--scrub-every TIME|never] [--rebuild-after TIME|never]\n"
-	"                            [--trash TIME|off] [--yes] [--copies 3|4] [--accept-less-safety]\n\n"
+	"                            [--trash TIME|off] [--yes] [--copies 3|4] [--accept-less-safety]\n"
+	"                            [--links uplink|pairs|direct]\n\n"
 	"--alone and --prefer are for a cluster with exactly two data sites. With go-on, one site confirms\n"
 	"writes alone while the other is away; those writes would be lost with it. With wait, fsync waits\n"
 	"for both. If only the link between the two is cut, the site goes on that files depend on already,\n"
@@ -206,6 +226,9 @@ static const char policy_set_help[] =
 	"in the background. It is refused if they do not fit. Going back to 3 needs --accept-less-safety.\n\n"
 	"--compression on compresses file data between sites, however many there are. It is off by default:\n"
 	"the sizes of packets then reveal something about the content, even with TLS.\n\n"
+	"--links says how large writes and repairs travel. With uplink, the default, they leave their site\n"
+	"once, and a core server forwards them. pairs is faster if each pair of sites has a link of its own,\n"
+	"and slower if not. With direct, core servers send each other nothing.\n\n"
 	"--scrub-every is the time from the end of a disk's scrub to its next one: 30d unless it is set.\n"
 	"--rebuild-after is how long a disk or machine may be dead before its data is rebuilt in its site.\n"
 	"--trash keeps deleted files for that long, also those that are in the trash already. If some of\n"
@@ -219,7 +242,7 @@ const struct command command_policy_set = {
 	.help = policy_set_help,
 	.options = OPTIONS(&option_alone, &option_prefer, &option_compression, &option_scrub_every,
 	                   &option_rebuild_after, &option_trash, &option_yes, &option_copies,
-	                   &option_less_safety),
+	                   &option_less_safety, &option_links),
 	.results = RESULT(cluster_policy),
 	.check = check_options,
 	.run = ctl_policy_set,

@@ -171,6 +171,7 @@ void network_check(const struct network_plan *given, struct report *r)
 	run_batch(&(struct batch){probe_server, (char *)f.other, sizeof(*f.other), p.others, 0},
 	          SERVERS_AT_ONCE);
 	find_machines(&f);
+	relays_plan(&f);
 	run_batch(&(struct batch){probe_machine, (char *)f.machine, sizeof(*f.machine), f.machines, 0},
 	          MACHINES_AT_ONCE);
 	ports_close(&f);
@@ -227,6 +228,7 @@ enum ctl_exit ctl_check_network(struct ctl *c, const char *unused UNUSED)
 	ask_limit_segments(c->ask, 0);
 	if (status) {
 		network_plan_add_servers(&p, &status->servers);
+		p.direct = status->policy.links == LINKS_POLICY_DIRECT;
 	} else {
 		add_configured_hints(&p, c->config);
 		report_say(&r, REPORT_WARNING, "without a leader only the hint servers of %s are checked",

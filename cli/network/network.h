@@ -28,6 +28,7 @@ struct network_plan {
 	const struct keyring *keys;    /* NULL: none */
 	char site[NETWORK_SITE_BYTES]; /* of this machine; "": none */
 	char from[ADDR_TEXT_MAX];      /* the IP address that its servers dial from; "": any */
+	bool direct;                   /* the cluster's policy: core servers forward nothing */
 	unsigned owns, others;
 	struct network_server *own, *other;
 };

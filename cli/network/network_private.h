@@ -1,5 +1,6 @@
 /* Inside of check --network: network.c makes the plan and runs the steps, network_probe.c asks other machines,
- * network_ports.c stands in for this machine's servers, and network_report.c and network_tcp.c judge. */
+ * network_ports.c stands in for this machine's servers, and network_report.c, network_tcp.c and
+ * network_relays.c judge. */
 #pragma once
 
 #include "common/net/tcp_sys.h"
@@ -9,6 +10,7 @@
 #define NETWORK_WHY_BYTES 320
 #define SMALL_SEGMENT 536        /* passes every tunnel */
 #define NOT_TRIED 1              /* in place of 0 or an errno */
+#define RELAY_TARGETS_MAX 16     /* machines whose core server each other one dials */
 #define ELSEWHERE (-EREMOTE)     /* a connection was made, but did not arrive here */
 
 struct own_found {
@@ -42,6 +44,11 @@ struct machine_found {
 	nsec_t sync;             /* 0: unknown */
 	struct tcp_settings tcp; /* `congestion`: of its connection to here. Zero before 0.3.0 */
 	int reach_rc[CONFIG_HERE_MAX]; /* of each own server, from there */
+	unsigned targets;        /* core servers of further machines, as its own reaches them */
+	struct relay_target {
+		const struct network_server *server;
+		int rc;
+	} target[RELAY_TARGETS_MAX];
 };
 
 struct network_found {
@@ -64,6 +71,10 @@ void ports_close(struct network_found *f); /* sets ELSEWHERE for each ticket tha
 
 /* --- network_tcp.c --- */
 void network_judge_tcp(const struct network_found *f, struct report *r);
+
+/* --- network_relays.c --- */
+void relays_plan(struct network_found *f); /* chooses the targets of each machine */
+void relays_judge(const struct network_found *f, struct report *r);
 
 /* --- network_report.c --- */
 void network_report(const struct network_found *f, struct report *r);

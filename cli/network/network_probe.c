@@ -205,7 +205,7 @@ static void measure_mtu(struct machine_found *m, const struct reach_path *path)
 
 /* --- what the other machine does --- */
 
-/* These two return false if they have to be called again. */
+/* These three return false if they have to be called again. */
 static bool poll_reach(struct machine_found *m, struct line *l, unsigned i)
 {
 	const struct own_found *own = &m->all->own[i];
@@ -217,6 +217,19 @@ static bool poll_reach(struct machine_found *m, struct line *l, unsigned i)
 		return true;
 	if (result.done)
 		m->reach_rc[i] = -(int)(result.error & 0xfff);
+	return result.done;
+}
+
+static bool poll_target(struct machine_found *m, struct line *l, unsigned i)
+{
+	const struct probe_job job = {.ticket = m->ticket + 1 + CONFIG_HERE_MAX + i,
+	                              .addr = m->target[i].server->addr};
+	struct probe_result result;
+
+	if (line_ask(l, VERB_CALL(reach, &job, &result), ANSWER_WITHIN) != 0)
+		return true;
+	if (result.done)
+		m->target[i].rc = -(int)(result.error & 0xfff);
 	return result.done;
 }
 
@@ -236,6 +249,7 @@ static void run_jobs(struct machine_found *m, struct line *l)
 {
 	const nsec_t end = clock_boottime() + JOB_WITHIN;
 	bool over[CONFIG_HERE_MAX] = {0}, synced = m->asked->kind != SERVER_CORE, all = false;
+	bool dialed[RELAY_TARGETS_MAX] = {0};
 
 	while (!all && clock_boottime() < end) {
 		synced = synced || poll_sync_time(m, l);
@@ -243,6 +257,10 @@ static void run_jobs(struct machine_found *m, struct line *l)
 		for (unsigned i = 0; i < m->all->plan->owns; i++) {
 			over[i] = over[i] || poll_reach(m, l, i);
 			all &= over[i];
+		}
+		for (unsigned i = 0; i < m->targets; i++) {
+			dialed[i] = dialed[i] || poll_target(m, l, i);
+			all &= dialed[i];
 		}
 		ask_pause(l->ask, POLL_EVERY);
 	}

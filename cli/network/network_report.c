@@ -352,6 +352,7 @@ void network_report(const struct network_found *f, struct report *r)
 	for (unsigned i = 0; i < f->plan->owns; i++)
 		say_own(f, i, r);
 	say_nat(f, r);
+	relays_judge(f, r);
 	network_judge_tcp(f, r);
 	judge_clocks(f, r);
 	say_commits(f, r);

@@ -33,9 +33,14 @@ SCHEMA(checked_link, CHECKED_LINK_FIELDS);
 	X(TEXT, host) X(TEXT, site) X(INLINE(checked_link), link, OPTIONAL) X(NUMBER, sync_us, OPTIONAL) \
 	X(INLINE(checked_tcp), tcp, OPTIONAL)
 SCHEMA(checked_machine, CHECKED_MACHINE_FIELDS);
+#define BLOCKED_PATH_FIELDS(X) X(TEXT, from, DOC("a host")) X(TEXT, addr, DOC("of a core server"))
+SCHEMA(blocked_path, BLOCKED_PATH_FIELDS);
+#define CHECKED_RELAYS_FIELDS(X) X(NUMBER, paths, DOC("that were tried")) X(LIST(blocked_path), blocked)
+SCHEMA(checked_relays, CHECKED_RELAYS_FIELDS);
 #define CHECKED_NETWORK_FIELDS(X) \
 	X(LIST(checked_own), own, DOC("this machine's servers")) X(LIST(checked_other), others) \
 	X(LIST(checked_machine), machines) X(INLINE(checked_tcp), tcp) \
+	X(OBJECT(checked_relays), relays, OPTIONAL, DOC("between core servers")) \
 	X(NUMBER, commits_best, OPTIONAL, DOC("a second")) X(NUMBER, commits_worst, OPTIONAL, DOC("a second"))
 SCHEMA(checked_network, CHECKED_NETWORK_FIELDS);
 

@@ -24,4 +24,6 @@ struct env {
 	struct levels levels;
 	/* The cluster's policy: file data is compressed between sites. The session or the catalog sets it. */
 	bool compress;
+	/* Likewise: enum site_links_policy. */
+	uint8_t links;
 };

@@ -45,7 +45,7 @@ struct net_config {
 
 struct net_ops { /* all may be NULL */
 	/* Called on the loop. The message and its spans live until it returns. m->via is the
-	 * neighbour it came from. */
+	 * neighbour it came from, or the source of a forwarded request. */
 	void (*recv)(void *ctx, const struct msg *m);
 	void (*peer_up)(void *ctx, server_id_t peer);      /* connected and greeted; also: drained */
 	void (*peer_down)(void *ctx, server_id_t peer);
@@ -110,7 +110,10 @@ struct net_secured { /* connections with servers */
 void net_get_secured(const struct net *n, struct net_secured *out);
 
 /* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0, and the level. Messages may
- * overtake file data, and that of one file may overtake that of another (outbox.h). */
+ * overtake file data, and that of one file may overtake that of another (outbox.h).
+ *
+ * A request that is to be forwarded gets its voucher, for which its target has to be connected too. Forwarded
+ * ones get -EAGAIN also if they would take too much memory together, and no peer_up() follows that. */
 MUST_CHECK int net_send(struct net *n, const struct msg *m);
 nsec_t net_rtt(const struct net *n, server_id_t peer); /* smoothed, quicker answers count more; 0: unknown */
 void net_get_path(const struct net *n, server_id_t peer, struct reach_path *out); /* zero: not connected */
@@ -126,6 +129,7 @@ bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint6
 struct net_stats {
 	uint64_t frames_in, frames_out, bytes_in, bytes_out, bad_frames, refused, reconnects;
 	uint64_t crowded_out; /* connections closed because there were too many */
+	uint64_t vouchers_refused; /* forwarded requests that were dropped */
 	uint64_t bytes_by_threads; /* of bytes_in and bytes_out: not on the loop */
 	struct compressor_stats compression;
 };

@@ -50,6 +50,11 @@ static bool is_revoked(const struct conn *c)
 	return name && trust_revokes(&c->net->keys.trust, name->id, name->generation);
 }
 
+bool keys_admit(const struct conn *c)
+{
+	return c->tls.link ? !is_revoked(c) : !keys_demanded(c->net);
+}
+
 /* --- who is let in --- */
 
 static void say_missing(server_id_t id, enum server_kind kind, char *why, size_t size)

@@ -27,11 +27,13 @@ nsec_t backlog_wait(struct backlog *b, const struct backlog_ask *ask, nsec_t now
 	nsec_t patient_until;
 	uint64_t bound;
 
-	b->horizon = MAX(HORIZON, 2 * ask->rtt); /* twice the bandwidth-delay product */
+	b->horizon = MAX(HORIZON, (ask->relayed ? 4 : 2) * ask->rtt); /* twice the bandwidth-delay product */
 	b->replica_down = ask->replica_down;
 	bound = MAX(ask->least, meter_read(b->done, b->horizon, now));
 	if (delays_commits(b, ask, bound))
 		return NSEC_NEVER;
+	if (ask->relayed && b->unflushed > 0 && b->unflushed + ask->bytes > MAX(ask->least, bound / 2))
+		return NSEC_NEVER; /* all of that is sent again if the relay hangs */
 	if (ask->sought)
 		bound = MAX(ask->least / 2, bound / (uint64_t)MIN(b->horizon / MAX(2 * ask->rtt, 1), 4));
 	if (b->unsettled == 0 || b->unsettled + ask->bytes <= bound)

@@ -26,6 +26,7 @@ struct backlog_ask {
 	bool replica_down;         /* one is known not to answer */
 	bool sought;               /* another site looks at the file and may take it: a quarter is enough */
 	bool commits;              /* flushes will wait behind this write: two round trips are enough */
+	bool relayed;              /* the third replica is two hops away, and half is for the second one */
 };
 
 /* 0: the write may be added now. Otherwise when to ask again at the latest, or NSEC_NEVER: after the next

@@ -60,6 +60,7 @@ static void fill_server(void *ctx, struct server_report *r)
 	f->compression_before = net.compression.before;
 	f->compression_after = net.compression.after;
 	f->compression_declined = net.compression.declined;
+	f->vouchers_refused = s->env.levels.cluster >= LEVEL_RELAYS ? net.vouchers_refused : 0;
 	r->links = net_get_links(s->net, r->link, REPORT_LINKS_MAX);
 	if (s->ops->report)
 		s->ops->report(s, r);

@@ -502,6 +502,7 @@ static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r,
 	s->outvoted = r->status == STATUS_FENCED;
 	s->outvoted_at = n->sent;
 	s->env->compress = r->compress != 0;
+	s->env->links = r->links;
 	s->scrub_every = r->scrub_every;
 }
 

@@ -109,7 +109,10 @@ static void code_comparisons(struct coder *c, struct report_comparisons *k)
 static void code_optional(struct coder *c, struct server_report *r)
 {
 	struct report_details *d = &r->details;
-	const bool has_machine = d->machine[0] || d->guest_risk[0];
+	struct figures *f = &r->figures;
+	const bool has_relays =
+		f->forwarded_bytes || f->vouchers_refused || f->routes_closed || d->blocked_core;
+	const bool has_machine = d->machine[0] || d->guest_risk[0] || has_relays;
 	const bool has_comparisons = d->comparisons.uncompared || d->comparisons.n_diverged || has_machine;
 	const bool has_load = d->saturation.percent || d->groups || has_comparisons;
 	const bool has_disk = r->figures.disk || d->failed_disk[0] || has_load;
@@ -137,9 +140,15 @@ static void code_optional(struct coder *c, struct server_report *r)
 	if (c->writes ? !has_machine : c->in.left == 0)
 		return;
 	CODE_TEXT(c, d->machine);
-	if (c->writes ? !d->guest_risk[0] : c->in.left == 0)
+	if (c->writes ? !d->guest_risk[0] && !has_relays : c->in.left == 0)
 		return;
 	CODE_TEXT(c, d->guest_risk);
+	if (c->writes ? !has_relays : c->in.left == 0)
+		return;
+	code_number(c, &f->forwarded_bytes);
+	code_number(c, &f->vouchers_refused);
+	code_number(c, &f->routes_closed);
+	code_id(c, &d->blocked_core);
 }
 
 void code_server_report(struct coder *c, struct server_report *r)

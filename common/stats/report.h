@@ -80,6 +80,8 @@ struct figures {
 	uint64_t local_behind_ms, local_commits; /* access, likewise: of local durability */
 	uint64_t nbd_clients, nbd_connections, nbd_refused, nbd_reconnects; /* access, likewise */
 	uint64_t retained_bytes; /* core, likewise: what only snapshots and clones see */
+	uint64_t forwarded_bytes, vouchers_refused; /* core; from LEVEL_RELAYS on */
+	uint64_t routes_closed;  /* access, likewise */
 	uint64_t disk;           /* core: the identity of its store; 0: neither this nor `scrub` is sent */
 	struct report_scrub scrub;
 	struct histogram loop;         /* iterations of the event loop */
@@ -163,6 +165,7 @@ struct report_details {
 	char host[72];                 /* its host name */
 	char machine[72];              /* its machine's configured name, if any; from LEVEL_HOSTS on */
 	server_id_t unreached_hint;    /* the first to which it has no connection; 0: none */
+	server_id_t blocked_core;      /* core: one to which it cannot forward; from LEVEL_RELAYS on */
 	uint64_t crashes;              /* access: that its mount has survived, */
 	int64_t crashed_ms_ago;        /* ... the last of them */
 	bool runs_previous;            /* access: a new program or configuration has failed */

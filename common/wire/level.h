@@ -112,6 +112,7 @@
 #define LEVEL_DISK_CHECK 30     /* the leader answers whether a disk is its server's current one */
 #define LEVEL_RECOVERY_SETBACK 30 /* a heartbeat tells that a recovery waits for space */
 #define LEVEL_GUEST_RISKS 30    /* an access server's report tells why protected guests are at risk */
+#define LEVEL_RELAYS 30         /* core servers forward large writes and copies: msg_relay.h */
 
 struct msg;
 

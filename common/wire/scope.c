@@ -59,7 +59,7 @@ static bool sources_are_own(project_t p, struct span files)
 	S(trust, NEVER) S(enrol, NO_FILE) S(enrol_reply, NEVER) \
 	/* --- data path --- */ \
 	S(write, OWN(file)) S(read, OWN(file)) S(seal, OWN(file)) S(list, OWN(file)) S(install, OWN(file)) \
-	S(close, OWN(file)) S(space, NO_FILE) \
+	S(close, OWN(file)) S(space, NO_FILE) S(route, NO_FILE) S(route_reply, NEVER) S(copy, OWN(file)) \
 	S(write_reply, NEVER) S(read_reply, NEVER) S(seal_reply, NEVER) S(list_reply, NEVER) \
 	S(install_reply, NEVER) S(close_reply, NEVER) S(space_reply, NEVER) S(forget, NEVER) \
 	S(bad_page, NEVER) S(pins, OWN(file)) S(changes, OWN(file)) S(pins_reply, NEVER) \

@@ -28,6 +28,7 @@ enum {
 	S(install, ACCESS) S(install_reply, CORE) S(close, ACCESS) S(close_reply, CORE) \
 	S(space, ACCESS) S(space_reply, CORE) S(forget, HINT) S(bad_page, CORE) \
 	S(compare, CORE) S(compare_reply, ACCESS) S(q_holders, CORE) \
+	S(route, ACCESS) S(route_reply, CORE) S(copy, ACCESS) \
 	S(pins, ACCESS) S(pins_reply, CORE) S(changes, ACCESS) S(changes_reply, CORE) \
 	/* --- administration --- */ \
 	S(admin, ADMIN | HINT) S(admin_reply, SERVERS) S(report, SERVERS) \

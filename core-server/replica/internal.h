@@ -130,6 +130,7 @@ struct read_state {
 	uint64_t epoch;
 	struct version min;
 	bool repair, rank;
+	struct forward_copy *copy; /* not NULL: the pages go to another core server */
 	enum priority priority;
 	nsec_t due;               /* parked: it is given up; reading: its sender is told of progress */
 	struct read_state *prev, *next;
@@ -377,12 +378,21 @@ void change_submit(struct change *c, uint64_t block); /* block ignored for file 
 void request_fetch(struct replica *r, const struct msg *m, unsigned round, struct kv_fetch *f);
 enum priority request_priority(const struct msg *m);
 
+/* --- forward.c --- */
+bool forward_send(struct replica *r, const struct msg *m); /* false: it is dropped, and its source is told */
+void forward_write(struct replica *r, const struct msg *m);
+void replica_route(struct replica *r, const struct msg *m);
+struct msg_read forward_copy_read(const struct msg_copy *c); /* what it needs of this replica; not validated */
+struct forward_copy *forward_copy_new(const struct msg *copy); /* for mem_free() */
+enum status forward_copy_send(struct replica *r, struct forward_copy *c, const struct store_read *rd);
+
 /* --- one file per request --- */
 void replica_write(struct replica *r, const struct msg *m);
 void replica_write_done(struct change *c); /* WRITE and INSTALL */
 void replica_answer_write(struct replica *r, struct origin to, enum msg_type type, enum status s,
                           file_id_t file, uint64_t block, struct version asked);
 void replica_read(struct replica *r, const struct msg *m);
+void replica_copy(struct replica *r, const struct msg *m);
 void replica_reads_retry(struct replica *r, file_id_t file, uint64_t block);
 nsec_t replica_reads_tick(struct replica *r, nsec_t now);
 void replica_reads_free(struct replica *r);

@@ -31,6 +31,10 @@ struct replica_config {
 	unsigned exceptions_max; /* of a file; default 65536. A CLOSE with more is refused: BUSY */
 	unsigned bad_max;        /* pages that await repair; default and most REPLICA_BAD_MAX */
 	unsigned list_few;       /* a recovery is told all blocks of a file that has no more; default 256 */
+	/* A request is to be forwarded to that server, which has to be dialed unless it is connected. False: it
+	 * is no core server of the map. NULL: nothing is forwarded. */
+	bool (*dial)(void *ctx, server_id_t core);
+	void *ctx;
 };
 
 struct replica *replica_new(struct env *env, struct store *store, const struct replica_config *c);
@@ -64,6 +68,7 @@ struct replica_stats {
 	uint64_t writes, reads, installs, seals, refused, malformed;
 	uint64_t bad_pages, repaired, scrubbed; /* since the last pass of the scrub began */
 	uint64_t files_deleted, blocks_dropped;
+	uint64_t forwarded_bytes;
 };
 void replica_get_stats(const struct replica *r, struct replica_stats *out);
 /* The store failed for good: every request is answered with DISK; leave service. */

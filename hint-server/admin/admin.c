@@ -228,6 +228,7 @@ static const struct admin_handler verbs[] = {
 	ADMIN_HANDLER(rebuild_pause, auto_rebuild_run_pause),
 	ADMIN_HANDLER(policy, policy_run),
 	ADMIN_HANDLER(policy_compression, policy_run_compression),
+	ADMIN_HANDLER(policy_links, policy_run_links),
 	ADMIN_HANDLER(policy_times, policy_run_times),
 	ADMIN_HANDLER(policy_copies, policy_run_copies),
 	ADMIN_HANDLER(why, why_run),

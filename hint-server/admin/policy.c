@@ -1,5 +1,5 @@
-/* The operator's choice of what happens when one of two data sites is away, of copies, of compression, and of
- * the times of scrubs, rebuilds and the trash (catalog/placement/op_policy.c). */
+/* The operator's choice of what happens when one of two data sites is away, of copies, of compression and
+ * relays, and of the times of scrubs, rebuilds and the trash (catalog/placement/op_policy.c). */
 #include "common/server/admin.h"
 #include "hint-server/admin/private.h"
 
@@ -34,6 +34,19 @@ enum status hint_set_compression(struct hint *h, bool on)
 	if (!h->leader->elected || !h->leader->ready)
 		return STATUS_NOT_LEADER;
 	if (catalog_policy(h->catalog).compress == on)
+		return STATUS_EXISTS;
+	order_propose(h, &op);
+	return STATUS_OK;
+}
+
+enum status hint_set_links(struct hint *h, enum site_links_policy links)
+{
+	const struct msg op = {.type = MSG_TYPE_op_links,
+	                       .op_links = {.slot = 0xffff, .links = (uint8_t)links}};
+
+	if (!h->leader->elected || !h->leader->ready)
+		return STATUS_NOT_LEADER;
+	if (catalog_policy(h->catalog).links == links)
 		return STATUS_EXISTS;
 	order_propose(h, &op);
 	return STATUS_OK;
@@ -153,5 +166,20 @@ bool policy_run_copies(struct admin_call *call, const struct policy_request *in,
 		return false;
 	out->changed |= hint_set_copies(h, (uint8_t)in->copies) == STATUS_OK;
 	four_copies_describe(h, call->arena, four, out);
+	return true;
+}
+
+bool policy_run_links(struct admin_call *call, const struct policy_request *in, struct cluster_policy *out)
+{
+	const enum links_policy wanted = links_policy_named(in->links);
+
+	if (wanted == LINKS_POLICY_UNKNOWN)
+		return admin_reject(call, STATUS_INVALID, "--links is uplink, pairs or direct");
+	if (!(in->has.copies ? policy_run_copies : policy_run_times)(call, in, out))
+		return false;
+	out->changed |= hint_set_links(call->ctx, wanted == LINKS_POLICY_PAIRS    ? LINKS_PAIRS
+	                                          : wanted == LINKS_POLICY_DIRECT ? LINKS_DIRECT
+	                                                                          : LINKS_UPLINK) == STATUS_OK;
+	FIELD_SET(out, links, wanted);
 	return true;
 }

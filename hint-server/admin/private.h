@@ -107,6 +107,7 @@ notify_handler notify_run;
 uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
 policy_handler policy_run;
 policy_compression_handler policy_run_compression;
+policy_links_handler policy_run_links;
 policy_times_handler policy_run_times;
 policy_copies_handler policy_run_copies;
 

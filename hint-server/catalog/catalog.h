@@ -115,7 +115,7 @@ void catalog_abort(struct catalog *c);
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
  * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side, op_compression, op_shown
- * op_rebuild, op_copies, op_disk_class, op_classes_reached and op_policy_time use no slot
+ * op_rebuild, op_links, op_copies, op_disk_class, op_classes_reached and op_policy_time use no slot
  * (session 0, slot 0xffff); they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
@@ -155,7 +155,7 @@ void catalog_abort(struct catalog *c);
  *                 NOT_FOUND: no core server is called that. A drain by the leader becomes the operator's.
  *   op_quorums    OK also when some of the files are refused: r_hold names them. LOST: not the holder in that
  *                 epoch. BUSY: it may not go on alone.
- *   op_compression, op_copies, op_policy_time  EXISTS: it is so.
+ *   op_compression, op_links, op_copies, op_policy_time  EXISTS: it is so.
  *   op_policy, op_side  EXISTS: it is so. INVALID: no such site, or no site may go on alone.
  *   op_project    EXISTS: the name does. NOT_FOUND, NOT_EMPTY. NO_SPACE: the sites have no core server. BUSY:
  *                 another project has one of the networks. RANGE: there are too many.
@@ -257,6 +257,7 @@ struct catalog_policy {
 	uint16_t verdict; /* the site that goes on while the link is cut; 0: none is in force */
 	uint32_t number;  /* rises whenever holders have to ask again before they go on alone */
 	bool compress;    /* file data between sites, however many there are */
+	enum site_links_policy links;
 	struct catalog_policy_time {
 		uint32_t seconds; /* 0: never, or off */
 		bool set;         /* by somebody; otherwise `seconds` is the default */

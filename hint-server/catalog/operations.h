@@ -70,6 +70,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_machine,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
 	OP(op_policy,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_compression, r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_links,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_disk_class,  r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_classes_reached, r_status, NO_SLOT, NULL,    NULL,         NULL,         NULL) \
 	OP(op_copies,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \

@@ -176,6 +176,10 @@ struct cluster_policy policy_describe(struct hint *h, struct arena *a, struct ca
 	}
 	if (catalog_level(h->catalog) >= LEVEL_FOUR_COPIES)
 		four_copies_describe(h, a, catalog_map(h->catalog)->four_copies, &out);
+	if (catalog_level(h->catalog) >= LEVEL_RELAYS)
+		FIELD_SET(&out, links, policy.links == LINKS_PAIRS    ? LINKS_POLICY_PAIRS
+		                       : policy.links == LINKS_DIRECT ? LINKS_POLICY_DIRECT
+		                                                      : LINKS_POLICY_UPLINK);
 	return out;
 }
 

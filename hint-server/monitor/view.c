@@ -69,8 +69,7 @@ static void copy_links(const struct monitor *m, struct view *v)
 }
 
 /* problem_add() names a server by the status' list, which needs no other. */
-static void warn_of_server(const struct monitor *m, struct cluster_status *status, struct problem p,
-                           server_id_t id)
+static void describe_server(const struct monitor *m, struct cluster_status *status, server_id_t id)
 {
 	const struct member *s = member_find(m, id);
 	const char *site = s->shown.site == NO_SITE ? "" : m->site[s->shown.site];
@@ -84,6 +83,12 @@ static void warn_of_server(const struct monitor *m, struct cluster_status *statu
 		STATUS_SET_TEXT(status, entry, site, site);
 		STATUS_SET_TEXT(status, entry, host, s->machine);
 	}
+}
+
+static void warn_of_server(const struct monitor *m, struct cluster_status *status, struct problem p,
+                           server_id_t id)
+{
+	describe_server(m, status, id);
 	p.server = id;
 	problem_add(status, &p);
 }
@@ -196,6 +201,29 @@ static void warn_of_guests(const struct monitor *m, struct cluster_status *statu
 	}
 }
 
+/* While the other server is down, that is the problem. */
+static void warn_of_relays(const struct monitor *m, struct cluster_status *status)
+{
+	struct problem p = {.code = PROBLEM_RELAY_BLOCKED};
+	server_id_t first = 0;
+	unsigned n = 0;
+
+	FOR_EACH_MEMBER(m, s) {
+		const struct member *peer =
+			s->details.blocked_core ? member_find(m, s->details.blocked_core) : NULL;
+
+		if (!member_heard(m, s) || !peer || !member_heard(m, peer) || n++ > 0)
+			continue;
+		first = s->shown.id;
+		p.peer = peer->shown.id;
+	}
+	if (n == 0)
+		return;
+	p.more = n - 1;
+	describe_server(m, status, p.peer);
+	warn_of_server(m, status, p, first);
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	LOCAL_ARENA(arena);
@@ -221,6 +249,7 @@ static void add_warnings(const struct monitor *m, struct view *v)
 		for (unsigned b = a + 1; b < m->sites; b++)
 			warn_of_link(m, status, a, b);
 	warn_of_loss(m, status);
+	warn_of_relays(m, status);
 	checks_take(&v->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
 }
 

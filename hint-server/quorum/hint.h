@@ -143,6 +143,7 @@ MUST_CHECK enum status hint_drain_site(struct hint *h, uint16_t site, enum drain
 /* As in struct catalog_policy. NOT_LEADER, EXISTS. */
 MUST_CHECK enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer);
 MUST_CHECK enum status hint_set_copies(struct hint *h, uint8_t copies); /* from LEVEL_FOUR_COPIES on */
+MUST_CHECK enum status hint_set_links(struct hint *h, enum site_links_policy links); /* from LEVEL_RELAYS on */
 MUST_CHECK enum status hint_set_compression(struct hint *h, bool on); /* from LEVEL_COMPRESSION on */
 /* From LEVEL_POLICY_TIMES on. 0 seconds: never, or off. */
 MUST_CHECK enum status hint_set_policy_time(struct hint *h, enum policy_time which, uint32_t seconds);

@@ -108,15 +108,18 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	struct volume *v = f->v;
 	struct backlog_ask ask = {.bytes = req->data.len, .least = v->config.backlog_bytes,
 	                          .sought = f->io.sought_at && v->now < f->io.sought_at + SOUGHT_FOR,
-	                          .commits = req->data.len > SMALL_WRITE && beside_commits(f, req)};
+	                          .commits = req->data.len > SMALL_WRITE && beside_commits(f, req),
+	                          .relayed = f->blocks.relayed > 0};
 	nsec_t again;
 
 	if ((f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 && !ask.commits) || !f->blocks.kept ||
 	    req->flags & VOL_F_WRITEBACK)
 		return true;
 	for (unsigned i = 0; i < SLOTS && f->blocks.site[i]; i++) {
-		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->blocks.kept->b->server[i]));
-		ask.replica_down |= peer_unwell(v, f->blocks.kept->b->server[i]);
+		const server_id_t server = f->blocks.kept->b->server[i];
+
+		ask.rtt = MAX(ask.rtt, peer_rtt(v, server));
+		ask.replica_down |= peer_unwell(v, server) || v->now < peer_get(v, server)->bulk.lags_until;
 	}
 	again = backlog_wait(&f->blocks.backlog, &ask, v->now);
 	if (again != 0 && again != NSEC_NEVER)

@@ -101,6 +101,7 @@ struct vol_engine {
 
 bool vol_session_valid(struct volume *v); /* reads the clock */
 void vol_log(struct volume *v, const char *key, const char *fmt, ...) PRINTF(3, 4);
+void vol_note(struct volume *v, const char *key, const char *fmt, ...) PRINTF(3, 4); /* of what is no fault */
 bool vol_send(struct volume *v, struct msg *m);
 void vol_send_recall_ack(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
 

@@ -3,17 +3,33 @@
 
 #include <stdio.h>
 
-void vol_log(struct volume *v, const char *key, const char *fmt, ...)
+static PRINTF(4, 0) void say(struct volume *v, void (*to)(void *ctx, const char *key, const char *text),
+                             const char *key, const char *fmt, va_list ap)
 {
 	char text[256];
+
+	if (!to)
+		return;
+	vsnprintf(text, sizeof(text), fmt, ap);
+	to(v->ctx, key, text);
+}
+
+void vol_log(struct volume *v, const char *key, const char *fmt, ...)
+{
 	va_list ap;
 
-	if (!v->ops->log)
-		return;
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	say(v, v->ops->log, key, fmt, ap);
 	va_end(ap);
-	v->ops->log(v->ctx, key, text);
+}
+
+void vol_note(struct volume *v, const char *key, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	say(v, v->ops->note, key, fmt, ap);
+	va_end(ap);
 }
 
 bool vol_session_valid(struct volume *v)

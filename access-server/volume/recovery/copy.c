@@ -3,7 +3,8 @@
  *   checksums of the target -> checksums of the source -> the pages that differ -> INSTALL
  *
  * If there is little to compare, the source sends its pages together with the checksums. Pages that are
- * bad at the source are looked for elsewhere (copy_salvage.c).
+ * bad at the source are looked for elsewhere (copy_salvage.c). A source in another site may send the pages to
+ * the target itself (copy_forward.c).
  *
  * Invariants:
  * - everything that is installed has the checksums of one version of the source; if a wanted page changed
@@ -25,6 +26,8 @@
 #define COPIES_BYTES_MIN (8u << 20)
 #define CHARGE_LEAST_SHARE 16 /* so these are exceeded as many times at most, if all steps turn large at once */
 #define COPIES_TAKE NSEC_SEC /* background copies under way, at the rate at which they end */
+#define WATCH_EVERY (100 * NSEC_MSEC)
+#define ROUTE_WAIT (10 * NSEC_MSEC)
 #define BUSY_PAUSE (100 * NSEC_MSEC)
 #define AHEAD (20 * NSEC_MSEC) /* small copies may begin a little too early */
 
@@ -102,6 +105,7 @@ void copy_free(struct copy *c)
 
 	timer_stop(c->f->v, &c->timer);
 	rpc_cancel(c->rpc);
+	rpc_cancel(c->forwarded);
 	ahead_drop(c);
 	if (b)
 		b->retain--;
@@ -175,7 +179,7 @@ static enum copy_result outranked(const struct copy *c)
 
 /* --- the last step --- */
 
-static bool on_installed(struct rpc *rpc, const struct msg *m)
+bool copy_on_installed(struct rpc *rpc, const struct msg *m)
 {
 	struct copy *c = rpc->ctx;
 	const struct msg_write_reply *r = (const struct msg_write_reply *)&m->install_reply;
@@ -205,57 +209,68 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 }
 
 /* Moves the wanted pages to the front of the buffer. Unreadable ones become zeros. */
-static uint32_t gather_pages(struct copy *c, uint8_t *set, uint8_t *zero, uint8_t *lost, uint8_t *sums)
+static uint32_t gather_pages(struct copy *c)
 {
 	uint32_t pages = block_len(c->f, c->no) / PAGE_BYTES, n = 0;
 
 	for (uint32_t p = 0; p < pages; p++) {
-		if (c->page[p] == PAGE_ZERO)
-			bit_set(zero, p);
-		if (c->page[p] != PAGE_GOT && c->page[p] != PAGE_BAD)
-			continue;
-		bit_set(set, p);
-		memcpy(sums + n * 8, c->sums[SOURCE] + p * 8, 8);
-		if (c->page[p] == PAGE_GOT) {
-			memmove(c->data->data + n * PAGE_BYTES, c->data->data + c->slot[p] * PAGE_BYTES,
+		if (c->page[p] == PAGE_GOT)
+			memmove(c->data->data + n++ * PAGE_BYTES, c->data->data + c->slot[p] * PAGE_BYTES,
 			        PAGE_BYTES);
-		} else {
-			bit_set(lost, p);
-			memset(c->data->data + n * PAGE_BYTES, 0, PAGE_BYTES);
-		}
-		n++;
+		else if (c->page[p] == PAGE_BAD)
+			memset(c->data->data + n++ * PAGE_BYTES, 0, PAGE_BYTES);
 	}
 	return n;
 }
 
-void copy_install(struct copy *c)
+void copy_install_fill(const struct copy *c, enum page_state sent, struct msg_install *m)
 {
-	struct file *f = c->f;
-	uint32_t pages = block_len(f, c->no) / PAGE_BYTES, n, bytes = DIV_UP(pages, 8);
+	const uint32_t pages = block_len(c->f, c->no) / PAGE_BYTES, bytes = DIV_UP(pages, 8);
 	uint8_t *set = mem_new(bytes), *zero = mem_new(bytes), *lost = mem_new(bytes);
 	uint8_t *sums = mem_new_array(pages, 8);
-	struct msg m = {.type = MSG_TYPE_install, .dst = c->server[c->to], .priority = c->priority};
+	uint32_t n = 0;
 
-	n = gather_pages(c, set, zero, lost, sums);
-	m.install.block = c->no;
-	m.install.old = c->old;
-	m.install.old_closed = c->old_closed;
-	m.install.version = c->at;
-	m.install.closed = c->closed ? c->closed : c->at_closed;
-	m.install.set = (struct span){set, bytes};
-	m.install.zero = (struct span){zero, bytes};
-	m.install.lost = (struct span){lost, bytes};
-	m.install.sums = (struct span){sums, n * 8};
+	for (uint32_t p = 0; p < pages; p++) {
+		if (c->page[p] == PAGE_ZERO)
+			bit_set(zero, p);
+		if (c->page[p] != sent && c->page[p] != PAGE_BAD)
+			continue;
+		bit_set(set, p);
+		memcpy(sums + n++ * 8, c->sums[SOURCE] + p * 8, 8);
+		if (c->page[p] == PAGE_BAD)
+			bit_set(lost, p);
+	}
+	m->block = c->no;
+	m->old = c->old;
+	m->old_closed = c->old_closed;
+	m->version = c->at;
+	m->closed = c->closed ? c->closed : c->at_closed;
+	m->set = (struct span){set, bytes};
+	m->zero = (struct span){zero, bytes};
+	m->lost = (struct span){lost, bytes};
+	m->sums = (struct span){sums, n * 8};
+	if (c->f->blocks.pinned)
+		history_install(c, m);
+}
+
+void copy_install_free(struct msg_install *m)
+{
+	const struct span spans[] = {m->stamps, m->set, m->zero, m->lost, m->sums};
+
+	for (size_t i = 0; i < ARRAY_LEN(spans); i++)
+		mem_free((void *)(uintptr_t)spans[i].p);
+}
+
+void copy_install(struct copy *c)
+{
+	struct msg m = {.type = MSG_TYPE_install, .dst = c->server[c->to], .priority = c->priority};
+	const uint32_t n = gather_pages(c);
+
+	copy_install_fill(c, PAGE_GOT, &m.install);
 	if (n > 0)
 		m.payload = (struct slice){c->data, 0, n * PAGE_BYTES};
-	if (f->blocks.pinned)
-		history_install(c, &m.install);
-	c->rpc = file_rpc(f, &m, on_installed, c, 0);
-	mem_free((void *)(uintptr_t)m.install.stamps.p);
-	mem_free(set);
-	mem_free(zero);
-	mem_free(lost);
-	mem_free(sums);
+	c->rpc = file_rpc(c->f, &m, copy_on_installed, c, 0);
+	copy_install_free(&m.install);
 }
 
 /* --- reading --- */
@@ -376,6 +391,21 @@ static void read_more(struct copy *c)
 	read_wanted(c);
 }
 
+void copy_read_pages(struct copy *c)
+{
+	if (!c->data)
+		c->data = iobuf_new_reserve(c->wanted * PAGE_BYTES);
+	read_more(c);
+}
+
+static void transfer_pages(struct copy *c)
+{
+	if (c->pages == 0)
+		copy_install(c);
+	else if (!forward_pages(c))
+		copy_read_pages(c);
+}
+
 static bool bad_page_told(struct copy *c, uint32_t off)
 {
 	uint32_t p = off / PAGE_BYTES;
@@ -415,6 +445,7 @@ static void forget_source(struct copy *c)
 static void read_overtaken(struct copy *c)
 {
 	c->again = c->at_once = true;
+	c->route = NULL;
 	forget_source(c);
 	read_source(c);
 }
@@ -430,7 +461,7 @@ void copy_read_source(struct copy *c)
 	c->at_once = c->again = c->unasked = c->newer = c->bad = false;
 	c->spare = c->spares;
 	c->began = c->f->v->now;
-	timer_set(c->f->v, &c->timer, c->began + time_for(c));
+	timer_set(c->f->v, &c->timer, c->began + (c->spares_link ? WATCH_EVERY : time_for(c)));
 	if (!ahead_take(c))
 		read_source(c);
 }
@@ -488,8 +519,6 @@ static void differences(struct copy *c)
 		c->slot[p] = (uint16_t)c->wanted++;
 	}
 	c->page_at = c->first;
-	if (c->pages > 0)
-		c->data = iobuf_new_reserve(c->wanted * PAGE_BYTES);
 }
 
 static void read_source(struct copy *c)
@@ -501,6 +530,8 @@ static void read_source(struct copy *c)
 /* Takes all pages from an answer that has data and checksums. */
 static void take_all(struct copy *c, const struct msg *m)
 {
+	CHECK(!c->route);
+	c->data = iobuf_new_reserve(c->wanted * PAGE_BYTES);
 	c->page_at = 0;
 	c->page_end = block_len(c->f, c->no) / PAGE_BYTES;
 	got_pages(c, m);
@@ -536,10 +567,8 @@ static void step_compare(struct copy *c, const struct msg_read_reply *r)
 	differences(c);
 	charge_step(c);
 	ahead_ask(c, history_step_after(c));
-	if (c->pages > 0)
-		read_more(c);
-	else if (any_differs(c))
-		copy_install(c);
+	if (any_differs(c))
+		transfer_pages(c);
 	else
 		history_goes_on(c, false);
 }
@@ -606,10 +635,7 @@ void copy_source_sums(struct copy *c, const struct msg *m)
 		charge_step(c);
 	if (c->pages > 0 && c->at_once)
 		take_all(c, m);
-	if (c->pages > 0)
-		read_more(c);
-	else
-		copy_install(c);
+	transfer_pages(c);
 }
 
 bool copy_on_source_sums(struct rpc *rpc, const struct msg *m)
@@ -644,9 +670,17 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	spread(c, TARGET, &(struct msg_read_reply){0});
 	if (r->status == STATUS_OK)
 		spread(c, TARGET, r);
-	c->at_once = (c->bytes <= AT_ONCE_BYTES || version_eq(c->old, VERSION_NONE)) && !history_may_differ(c);
+	c->at_once = (c->bytes <= AT_ONCE_BYTES || version_eq(c->old, VERSION_NONE)) && !c->route &&
+	             !history_may_differ(c);
 	read_source(c);
 	return true;
+}
+
+static void give_up(struct copy *c)
+{
+	if (c->forwarded)
+		route_close(c->f->v, c->route, "has not forwarded a copy in time");
+	copy_end(c, COPY_AGAIN);
 }
 
 /* Gives up a copy from or to a server that hangs, so that others can begin. But if all servers are slow, it
@@ -654,14 +688,37 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 static void on_copy_timer(struct volume *v, struct vol_timer *t)
 {
 	struct copy *c = container_of(t, struct copy, timer);
-	const struct peer *p = c->rpc ? peer_get(v, c->rpc->m.dst) : NULL;
+	const struct rpc *awaited;
+	const struct peer *p;
 
+	if (c->spares_link && !forward_goes_on(c)) {
+		copy_end(c, COPY_DROPPED);
+		return;
+	}
+	awaited = c->rpc ? c->rpc : c->forwarded;
+	p = awaited ? peer_get(v, awaited->m.dst) : NULL;
 	note_progress(c);
 	if (v->now < c->began + time_for(c) ||
 	    (p && v->now < c->began + GIVE_UP_SLOW && p->lag >= SLOW && v->now < p->answered + GIVE_UP))
-		timer_set(v, t, v->now + NSEC_SEC);
+		timer_set(v, t, v->now + (c->spares_link ? WATCH_EVERY : NSEC_SEC));
 	else
-		copy_end(c, COPY_AGAIN);
+		give_up(c);
+}
+
+static void on_route_timer(struct volume *v, struct vol_timer *t)
+{
+	struct copy *c = container_of(t, struct copy, timer);
+
+	if (!forward_choose(c)) {
+		timer_set(v, t, v->now + ROUTE_WAIT);
+		return;
+	}
+	c->timer.fire = on_copy_timer;
+	c->began = v->now;
+	timer_set(v, t, c->began + (c->spares_link ? WATCH_EVERY : time_for(c)));
+	c->spares = c->spare;
+	copy_read(c, c->to, READ_SUMS_ONLY | READ_REPAIR, 0, block_len(c->f, c->no) / PAGE_BYTES,
+	          on_target_sums);
 }
 
 void copy_start(struct copy *c)
@@ -671,10 +728,6 @@ void copy_start(struct copy *c)
 	f->v->recovery.copies++;
 	c->charge = c->bytes = bytes_needed(f, c->no);
 	f->v->recovery.copy_bytes += c->charge;
-	c->timer.fire = on_copy_timer;
-	c->began = f->v->now;
-	timer_set(f->v, &c->timer, c->began + time_for(c));
-	c->spares = c->spare;
 	CHECK(file_place(f, c->no, c->server));
 	if (c->into)
 		c->server[c->to] = c->into;
@@ -682,5 +735,6 @@ void copy_start(struct copy *c)
 		block_get(f, c->no)->retain++;
 		c->retains = true;
 	}
-	copy_read(c, c->to, READ_SUMS_ONLY | READ_REPAIR, 0, block_len(f, c->no) / PAGE_BYTES, on_target_sums);
+	c->timer.fire = on_route_timer;
+	on_route_timer(f->v, &c->timer);
 }

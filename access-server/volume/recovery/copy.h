@@ -8,6 +8,7 @@ enum copy_result {
 	COPY_AGAIN,   /* something changed meanwhile, or a server did not answer in time */
 	COPY_AHEAD,   /* the target outranks the source, so it must not be repaired */
 	COPY_BAD,     /* a page is bad at the source, and nobody else who was asked has it */
+	COPY_DROPPED, /* no setback: it is cancelled, or the way that would have spared a link has failed */
 };
 
 enum page_state {
@@ -44,6 +45,7 @@ struct copy {
 	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
 	                                * all spares were asked and none has more than the source */
 	bool completes_quorum;         /* ... even where the target can read its own, since a quorum needs it */
+	uint8_t sources;               /* bits: replicas that may take the place of `from` to spare a link */
 	void (*done)(struct copy *c, enum copy_result result); /* has to call copy_free() */
 	void (*eased)(struct copy *c); /* optional: its charge has fallen, so another copy may begin */
 	void *ctx;
@@ -82,6 +84,9 @@ struct copy {
 	uint32_t counted;              /* of `bytes`, in the rate at which copies end */
 	bool retains;                  /* the block's records are kept until the copy is done */
 	struct rpc *rpc;
+	bool spares_link;              /* for that it has another source than it was given, or a route */
+	struct route *route;           /* not NULL: the source sends the pages to the target itself, */
+	struct rpc *forwarded;         /* ... whose answer this waits for */
 	struct copy_ahead ahead;
 	nsec_t began;                  /* its present step, or when the source last told of progress */
 	struct vol_timer timer;
@@ -112,9 +117,21 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished);
 void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data);
 void copy_install(struct copy *c);  /* the last step: sends everything to the target */
+/* Fills in an install for the pages in that state. copy_install_free() follows. */
+void copy_install_fill(const struct copy *c, enum page_state sent, struct msg_install *m);
+void copy_install_free(struct msg_install *m);
+bool copy_on_installed(struct rpc *rpc, const struct msg *m);
+void copy_read_pages(struct copy *c); /* the wanted ones, and then installs them */
 void copy_read_source(struct copy *c); /* forgets what was read of it, and begins with its checksums */
 void copy_source_sums(struct copy *c, const struct msg *m); /* goes on with these; the copy may end */
 bool copy_on_source_sums(struct rpc *rpc, const struct msg *m);
+
+/* --- copy_forward.c --- */
+
+bool forward_choose(struct copy *c); /* may change the source. False: ask again soon */
+bool forward_pages(struct copy *c);  /* false: they have to be read and installed */
+bool forward_goes_on(const struct copy *c); /* false: a usual copy should take its place */
+void forward_cancel(struct copy *c); /* that holds for this copy from now on; it does not end here */
 
 /* --- copy_ahead.c --- */
 

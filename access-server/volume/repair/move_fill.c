@@ -215,13 +215,23 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (result == COPY_DONE)
 		repair_succeeded(f);
 	else
-		fill->failures++;
+		fill->failures += result != COPY_DROPPED;
 	if (result == COPY_DONE)
 		fill->progress_at = f->v->now;
 	if (result == COPY_BAD)
 		fill->cause = SETBACK_LOST_PAGE;
 	drop_copy(fill, c);
 	copy_more(fill);
+}
+
+/* A disk that is drained may be failing, and is not read to spare a link. */
+static unsigned slots_undrained(const struct file *f, const server_id_t server[SLOTS])
+{
+	unsigned slots = 0;
+
+	for (unsigned i = 0; i < SLOTS && f->v->rpc.newest; i++)
+		slots |= (unsigned)(server[i] && map_find_server(f->v->rpc.newest, server[i])) << i;
+	return slots;
 }
 
 static bool copy_one(struct fill *fill, uint64_t no)
@@ -252,6 +262,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	c->into = target(fill)->id;
 	c->closed = f->lease.epoch;
 	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << c->to));
+	c->sources = (uint8_t)(fill->failures == 0 ? slots_undrained(f, server) : 0);
 	c->done = on_copied;
 	DL_APPEND(fill->copies, c);
 	fill->running++;

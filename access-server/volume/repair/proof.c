@@ -54,7 +54,7 @@ static bool copy_exceptions_anew(struct repair *r)
 
 		DL_FOREACH_SAFE(r->copies, c, next)
 			if (c->no == r->proof.differs[k] && c->server[c->to] == r->proof.server)
-				repair_on_copied(c, COPY_AGAIN);
+				repair_on_copied(c, COPY_DROPPED);
 		if (!file_place(r->f, r->proof.differs[k], server))
 			return false;
 		for (unsigned i = 0; i < SLOTS; i++)

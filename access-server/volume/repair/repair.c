@@ -181,7 +181,8 @@ void repair_on_copied(struct copy *c, enum copy_result result)
 	struct repair *r = f->repair.run;
 	uint64_t no = c->no;
 	unsigned to = c->to;
-	const bool done = result == COPY_DONE, again = c->whole && !done;
+	const bool done = result == COPY_DONE, failed = !done && result != COPY_DROPPED;
+	const bool again = c->whole && !done;
 	struct block *b;
 
 	repair_note_lost(c);
@@ -192,19 +193,19 @@ void repair_on_copied(struct copy *c, enum copy_result result)
 	} else if (result == COPY_AHEAD) {
 		lag_set_unclean(f, true); /* the next holder recovers the file, and decides by rank */
 	}
-	if (!done)
+	if (failed)
 		avoid_source(r, c); /* it may lag */
-	r->failures += result != COPY_DONE;
+	r->failures += failed;
 	r->lost_page = result == COPY_BAD;
 	if (r->lost_page)
 		setback_repair(f, SETBACK_LOST_PAGE, 0);
-	else if (!done && r->failures >= MOVE_FAILURES)
+	else if (failed && r->failures >= MOVE_FAILURES)
 		repair_note_server(f, c->server[to]);
 	DL_DELETE(r->copies, c);
 	r->n--;
 	copy_free(c);
 	b = block_find(f, no);
-	if (b && !done)
+	if (b && failed)
 		b->copy_after = f->v->now + RETRY;
 	if (b && result != COPY_DONE)
 		lag_stand_down(b, to); /* another one may do */
@@ -214,7 +215,7 @@ void repair_on_copied(struct copy *c, enum copy_result result)
 		block_send(b);
 		block_settle(b);
 	}
-	resync_schedule(f, done ? 0 : RETRY);
+	resync_schedule(f, failed ? RETRY : 0);
 }
 
 static void on_eased(struct copy *c)
@@ -310,6 +311,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	if (c->whole)
 		lag_set_bad(b, to, false);
 	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << to));
+	c->sources = (uint8_t)(r->failures == 0 ? file_slots(f) & ~(1u << to) : 0);
 	c->may_lose = true;
 	c->completes_quorum = lacks_quorum(f, b);
 	c->done = repair_on_copied;
@@ -342,6 +344,9 @@ static void copy_first(struct repair *r, uint64_t no)
 	const struct block *b = block_find(r->f, no);
 	uint8_t mask = stale_get(&r->f->blocks.stale, no);
 
+	if (mask && r->copies && lacks_quorum(r->f, b))
+		for (struct copy *c = r->copies; c; c = c->next)
+			forward_cancel(c);
 	if (mask && file_has_place(r) && copy_has_place(r->f, no, PRIORITY_WAITED) &&
 	    !(b && r->f->v->now < b->copy_after))
 		copy_any(r, no, mask, PRIORITY_WAITED);
@@ -358,9 +363,9 @@ static void copy_needed(struct repair *r)
 
 	if (stuck)
 		copy_first(r, stuck->no);
-	for (unsigned looked = 0; w && file_has_place(r) && looked < LOOKS_MAX; looked++, w = w->unext)
+	for (unsigned looked = 0; w && looked < LOOKS_MAX; looked++, w = w->unext)
 		copy_first(r, w->b->no);
-	for (struct vol_req *req = f->v->blocks.unpromised; req && file_has_place(r); req = rs(req)->next) {
+	for (struct vol_req *req = f->v->blocks.unpromised; req; req = rs(req)->next) {
 		uint64_t off = req->flags & VOL_F_APPEND ? f->inode.current.size : req->off;
 
 		for (uint64_t no = off / bytes; rs(req)->f == f && no * bytes < off + req->data.len; no++)

@@ -167,7 +167,7 @@ uint64_t rpc_new_id(struct volume *v)
 	return ++v->rpc.next_id;
 }
 
-#define RPC_SPANS_MAX 5
+#define RPC_SPANS_MAX 6
 
 /* The spans of a message. They come from the lists in msg.h, so that a new one cannot be forgotten. */
 static unsigned rpc_spans(struct msg *m, struct span *out[RPC_SPANS_MAX])
@@ -228,6 +228,8 @@ static nsec_t answer_takes(const struct msg *m)
 {
 	bool data = m->type == MSG_TYPE_read && !(m->read.flags & READ_SUMS_ONLY);
 
+	if (m->type == MSG_TYPE_copy) /* a repetition would send its pages again */
+		return (nsec_t)(m->copy.sums.len / 8) * PAGE_BYTES * NSEC_SEC / ANSWER_RATE;
 	return data ? m->read.len * NSEC_SEC / ANSWER_RATE : 0;
 }
 
@@ -268,8 +270,8 @@ static void on_rpc_timer(struct volume *v, struct vol_timer *t)
 		rpc_send(rpc);
 }
 
-struct rpc *rpc_start(struct volume *v, const struct msg *m,
-                      bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
+static struct rpc *rpc_new(struct volume *v, const struct msg *m,
+                           bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
 {
 	struct rpc *rpc = mem_new(sizeof(*rpc));
 
@@ -282,7 +284,25 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 	rpc->wait = peer_resend_after(v, m->dst);
 	rpc->timer.fire = on_rpc_timer;
 	HASH_ADD(hh, v->rpc.rpcs, id, sizeof(rpc->id), rpc);
+	return rpc;
+}
+
+struct rpc *rpc_start(struct volume *v, const struct msg *m,
+                      bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
+{
+	struct rpc *rpc = rpc_new(v, m, done, ctx, tag);
+
 	rpc_send(rpc);
+	return rpc;
+}
+
+struct rpc *rpc_expect_leased(struct file *f, const struct msg *m,
+                              bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx)
+{
+	struct rpc *rpc = rpc_new(f->v, m, done, ctx, 0);
+
+	rpc->f = f;
+	rpc->forwarded = true;
 	return rpc;
 }
 
@@ -302,6 +322,10 @@ struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct ms
 	case MSG_TYPE_install:
 		ADDRESS(install);
 		full.install.block_shift = f->inode.catalog.block_shift;
+		break;
+	case MSG_TYPE_copy:
+		ADDRESS(copy);
+		full.copy.block_shift = f->inode.catalog.block_shift;
 		break;
 	case MSG_TYPE_list:
 		ADDRESS(list);
@@ -359,6 +383,8 @@ static struct reply_head head_of(const struct rpc *rpc, const struct msg *m)
 
 	switch ((int)m->type) {
 	case MSG_TYPE_read_reply:
+		if (rpc->m.type == MSG_TYPE_copy)
+			return HEAD(MSG_TYPE_copy, m->read_reply, m->read_reply.block == rpc->m.copy.block);
 		return HEAD(MSG_TYPE_read, m->read_reply, m->read_reply.block == rpc->m.read.block);
 	case MSG_TYPE_install_reply:
 		return HEAD(MSG_TYPE_install, m->install_reply, true);
@@ -421,6 +447,7 @@ struct sealed rpc_recv(struct volume *v, const struct msg *m)
 	}
 	peer_took(v, m->src, rpc->sent_at);
 	if ((rpc->f && !reply_counts(rpc, m, &sealed)) || !rpc->done(rpc, m)) {
+		rpc->refused |= rpc->forwarded;
 		rpc->sent_at = 0; /* the time of the next answer must not be measured from here */
 		return sealed;    /* the timer sends the request again */
 	}
@@ -439,7 +466,7 @@ void peer_connected(struct volume *v, server_id_t peer)
 	p->down_at = 0;
 	p->connected = true;
 	HASH_ITER(hh, v->rpc.rpcs, rpc, next)
-		if (rpc->m.dst == peer && (rpc->refused || p->reconnected)) {
+		if (rpc->m.dst == peer && !rpc->forwarded && (rpc->refused || p->reconnected)) {
 			rpc->wait = peer_resend_after(v, peer);
 			rpc_send(rpc);
 		}

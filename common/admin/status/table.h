@@ -167,6 +167,11 @@
 	  "{server} cannot reach {peer} at {detail}", \
 	  "open that port to it, or correct the address in its configuration", \
 	  .seen_by = SEEN_BY_HINT, .asked = true, .follows = EFFECT_CONNECTIONS) \
+	X(RELAY_BLOCKED, "relay-blocked", WARNING, NOTHING, \
+	  "{server}{more} cannot reach {peer}, so large writes and repairs cross the links twice", \
+	  "let core servers reach each other's ports, as distcloud check --network tells; or run distcloud " \
+	  "policy set --links direct", \
+	  .seen_by = SEEN_BY_ANY, .follows = EFFECT_CONNECTIONS) \
 	X(ACCESS_CRASHED, "access-crashed", WARNING, NOTHING, \
 	  "{server} has crashed {n} min ago, and its mount went on (crashes so far: {count})", \
 	  "see its log", \

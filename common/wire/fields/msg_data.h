@@ -14,11 +14,15 @@
  * newest pinned epoch below that, or 0. A page or hole with a stamp below `keep` is retained first. ZERO leaves
  * holes as they are, with one exception: in a clone, one with stamp 0 that lies wholly inside is stamped.
  * inherited: so many bytes of a clone's block show its base; DATA for a part of a page with stamp 0 that begins
- * below them is INVALID. So is a change without `stamped` of a block that has stamps. */
+ * below them is INVALID. So is a change without `stamped` of a block that has stamps.
+ *
+ * forward, not 0: the receiver also forwards the write to that core server, with `forward_map` and
+ * `forward_paid` as its `map` and `paid` (msg_relay.h). */
 #define MSG_WRITE(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, op) \
 	X(u32, off) X(u32, len) X(ver, prev) X(ver, version) X(u64, all) X(u32, paid) X(span, sums) \
-	X(u8, again, 27) X(u8, stamped, 27) X(u64, keep, 27) X(u32, inherited, 27)
+	X(u8, again, 27) X(u8, stamped, 27) X(u64, keep, 27) X(u32, inherited, 27) \
+	X(u32, forward, 30) X(u64, forward_map, 30) X(u32, forward_paid, 30) X(span, voucher, 30)
 /* Sent when durable (or refused). `durable`: the block's version on this server's disk; with OK
  * everything up to it is durable. `seal`: the file's seal there. `space`: bytes of new grant.
  * `journal`: the durable journal position, and `boot` the process, as in op_session. `pages`: of the
@@ -79,7 +83,8 @@
 #define MSG_INSTALL(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(ver, old) \
 	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) \
-	X(span, sums) X(u8, stamped, 27) X(u64, keep, 27) X(span, stamps, 27) X(u8, step, 27) X(u64, mend, 27)
+	X(span, sums) X(u8, stamped, 27) X(u64, keep, 27) X(span, stamps, 27) X(u8, step, 27) X(u64, mend, 27) \
+	X(span, voucher, 30)
 /* closed := epoch for every block of the file on this server but exceptions (8 bytes each, ascending), blocks
  * without a record included. complete = 1: the server now holds the file completely. boot, not 0: that of the
  * seal's reply, which stands for the disk. MOVED: the server has another. */

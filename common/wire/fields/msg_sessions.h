@@ -30,11 +30,11 @@ enum which_disk { WHICH_DISK_ANY, WHICH_DISK_INDEX, WHICH_DISK_DATA };
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is
  * for the other site, and nothing is renewed. policy: catalog_policy.number. exports: see q_exports.
- * compress: catalog_policy.compress. settings: see DURABILITY_FIELDS. scrub_every: seconds; 0: never. */
+ * compress, links: as in catalog_policy. settings: see DURABILITY_FIELDS. scrub_every: seconds; 0: never. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
 	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26) X(span, hints, 26) X(u32, exports, 26) \
-	X(u8, compress, 27) X(u32, settings, 27) X(u32, scrub_every, 28)
+	X(u8, compress, 27) X(u32, settings, 27) X(u32, scrub_every, 28) X(u8, links, 30)
 
 /* what: enum recall_what. to: enum lease_mode. id tells recalls of one file apart. */
 #define MSG_RECALL(X) X(u64, ino) X(u8, what) X(u8, to) X(u64, id)

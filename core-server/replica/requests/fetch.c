@@ -17,7 +17,7 @@ static void fetch_first(struct replica *r, const struct msg *m, struct kv_fetch 
 {
 	struct store *s = r->store;
 	const struct msg_write *w = &m->write;
-	const struct msg_read *q = &m->read;
+	const struct msg_read q = m->type == MSG_TYPE_copy ? forward_copy_read(&m->copy) : m->read;
 
 	switch ((unsigned)m->type) {
 	case MSG_TYPE_write:
@@ -25,8 +25,8 @@ static void fetch_first(struct replica *r, const struct msg *m, struct kv_fetch 
 		                  &(struct store_pages){w->file, w->block, w->off, w->len, .keep = w->keep});
 		break;
 	case MSG_TYPE_read:
-		store_fetch_pages(s, f,
-		                  &(struct store_pages){q->file, q->block, q->off, q->len, .epoch = q->at});
+	case MSG_TYPE_copy:
+		store_fetch_pages(s, f, &(struct store_pages){q.file, q.block, q.off, q.len, .epoch = q.at});
 		break;
 	case MSG_TYPE_install:
 		fetch_for_install(r, m, f);
@@ -67,7 +67,8 @@ void request_fetch(struct replica *r, const struct msg *m, unsigned round, struc
 /* Copies and long walks would keep the threads from guests. */
 enum priority request_priority(const struct msg *m)
 {
-	const bool copy = m->type == MSG_TYPE_read && m->read.flags & READ_BACKGROUND;
+	const bool copy =
+		m->type == MSG_TYPE_copy || (m->type == MSG_TYPE_read && m->read.flags & READ_BACKGROUND);
 	const bool walk = m->type == MSG_TYPE_changes || m->type == MSG_TYPE_forget ||
 	                  (m->type == MSG_TYPE_list && m->list.max > SHORT_LIST);
 

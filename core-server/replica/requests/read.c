@@ -38,6 +38,8 @@ static void answer(struct read_state *s, enum status status)
 	if (status == STATUS_BAD_PAGE) {
 		reply->off = rd->bad_page * PAGE_BYTES;
 		reply->len = PAGE_BYTES;
+	} else if (status == STATUS_OK && s->copy) {
+		r->stats.reads++;
 	} else if (status == STATUS_OK) {
 		reply->version = rd->at.version;
 		reply->present = (struct span){rd->present, DIV_UP(rd->len / PAGE_BYTES, 8)};
@@ -68,6 +70,7 @@ static void read_free(struct read_state *s)
 	free(s->rd.sums); /* made by the store with malloc */
 	mem_free(s->rd.stamps);
 	mem_free(s->rd.wanted);
+	mem_free(s->copy);
 	mem_free(s);
 }
 
@@ -105,9 +108,11 @@ static void on_read(struct store_read *rd)
 {
 	struct read_state *s = container_of(rd, struct read_state, rd);
 	struct replica *r = s->r;
+	enum status status;
 
 	DL_DELETE(r->reading, s);
-	answer(s, judge_result(s));
+	status = judge_result(s);
+	answer(s, status == STATUS_OK && s->copy ? forward_copy_send(r, s->copy, rd) : status);
 	read_free(s);
 	file_put_idle(r, NULL);
 }
@@ -174,9 +179,11 @@ static struct read_state *under_way(const struct replica *r, const struct msg *m
 	return NULL;
 }
 
-void replica_read(struct replica *r, const struct msg *m)
+/* `copy` is NULL, or the request for which `m` reads the pages. */
+static void serve_read(struct replica *r, const struct msg *m, const struct msg *copy)
 {
 	const struct msg_read *q = &m->read;
+	const bool valid = check_read(m) && (!copy || (copy->copy.forward && q->wanted.len > 0));
 	struct file_state *f = NULL;
 	struct read_state *s = under_way(r, m);
 	enum status status = STATUS_INVALID;
@@ -186,7 +193,7 @@ void replica_read(struct replica *r, const struct msg *m)
 		return;
 	}
 	s = read_new(r, m);
-	if (check_read(m))
+	if (valid)
 		status = replica_admit(r, q->file, q->map, s->epoch, &f);
 	if (status == STATUS_OK && s->repair && s->rd.sums_only)
 		f->copied_behind = s->rd.background;
@@ -208,8 +215,23 @@ void replica_read(struct replica *r, const struct msg *m)
 		s->rd.stamps = mem_new_array(q->len / PAGE_BYTES, sizeof(*s->rd.stamps));
 	if (q->wanted.len > 0)
 		s->rd.wanted = mem_dup(q->wanted.p, q->wanted.len);
+	if (copy)
+		s->copy = forward_copy_new(copy);
 	consider(s, f);
 	file_put_idle(r, f);
+}
+
+void replica_read(struct replica *r, const struct msg *m)
+{
+	serve_read(r, m, NULL);
+}
+
+void replica_copy(struct replica *r, const struct msg *m)
+{
+	const struct msg read = {.type = MSG_TYPE_read, .src = m->src, .via = m->via, .id = m->id,
+	                         .read = forward_copy_read(&m->copy)};
+
+	serve_read(r, &read, m);
 }
 
 /* A change of the block became durable, or failed. */

@@ -8,8 +8,9 @@
  * A peer can give up a write before it was accepted here, for example over a slow link. What that write
  * had paid is then known to nobody but this server. So peers report now and then how much they still count
  * on. A report includes every write that the peer still holds, whether it was sent, waits in a queue or may
- * be sent again, and no later write overtakes it. What was promised beyond that is taken back as well,
- * after a while: should such a write arrive late after all, it takes nothing from others. */
+ * be sent again. What was promised beyond that is taken back as well, after a while: should such a write
+ * arrive late after all, it takes nothing from others. A later write that overtakes the report, through a
+ * relay, is promised twice until the next one. */
 #include "core-server/replica/internal.h"
 
 #define UNTOLD_MAX (6 * NSEC_SEC)

@@ -4,11 +4,13 @@
  *
  * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
  * waits. Compression is on while a second, empty record exists. Each time that was set has a record too:
- * u32 seconds. The number of copies is in the map, since files keep it until they have moved. */
+ * u32 seconds. So has the policy on links, once it was set: u8. The number of copies is in the map, since files
+ * keep it until they have moved. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
 #define POLICY_BYTES 9
+#define KEY_LINKS 256 /* beyond those of the times */
 
 static struct key time_key(unsigned which)
 {
@@ -31,6 +33,19 @@ static int times_read(struct catalog *c)
 	return c->rc;
 }
 
+static int links_read(struct catalog *c)
+{
+	const struct key k = key1('P', KEY_LINKS);
+	struct kv_span v;
+
+	if (!db_get(c, &k, &v))
+		return 0;
+	if (v.len != 1 || *(const uint8_t *)v.p >= LINKS_POLICIES)
+		return ERR_CORRUPT;
+	c->policy.links = *(const uint8_t *)v.p;
+	return 0;
+}
+
 int policy_read(struct catalog *c)
 {
 	const struct key k = key1('P', 0), compress = key1('P', 1);
@@ -38,6 +53,8 @@ int policy_read(struct catalog *c)
 	struct kv_span v;
 
 	c->policy = (struct catalog_policy){.compress = db_get(c, &compress, &v)};
+	if (links_read(c) < 0)
+		return ERR_CORRUPT;
 	if (!db_get(c, &k, &v))
 		return times_read(c);
 	if (v.len != POLICY_BYTES)
@@ -154,6 +171,19 @@ enum status op_compression(struct catalog *c, const struct msg *m, struct catalo
 		db_mark(c, &k);
 	else
 		db_del(c, &k);
+	return STATUS_OK;
+}
+
+enum status op_links(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
+{
+	const struct key k = key1('P', KEY_LINKS);
+
+	if (m->op_links.links >= LINKS_POLICIES)
+		return STATUS_INVALID;
+	if (m->op_links.links == c->policy.links)
+		return STATUS_EXISTS;
+	c->policy.links = m->op_links.links;
+	db_put(c, &k, &m->op_links.links, 1);
 	return STATUS_OK;
 }
 

@@ -26,6 +26,7 @@
  *   Q site              how many of these lists have a quorum within the site
  *   P 0, P 1            the policy and the verdict; compression is on (op_policy.c)
  *   P 2+which           a time of the policy that was set (enum policy_time)
+ *   P 256               how large writes travel between sites, if that was set
  *   A 0, A server       the pause of rebuilds; its usage and how long it is dead (op_rebuild.c)
  *   N server            the machine of a core server    K server    the keys of its receipts
  *   N server 1          the machine and the host name of any server (op_host.c)

@@ -28,6 +28,7 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 	r->map = catalog_map(h->catalog)->version;
 	r->policy = status == STATUS_OK || status == STATUS_FENCED ? catalog_policy(h->catalog).number : 0;
 	r->compress = catalog_policy(h->catalog).compress;
+	r->links = (uint8_t)catalog_policy(h->catalog).links;
 	r->scrub_every = catalog_policy(h->catalog).time[POLICY_SCRUB_EVERY].seconds;
 	if (s) {
 		unsigned n = lease_recalls(h, s, recalls, HEARTBEAT_RECALLS_MAX);

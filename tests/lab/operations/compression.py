@@ -22,10 +22,10 @@ MIB = 1 << 20
 SIZE = 6 * MIB
 
 
-def slow_links(cluster):
+def slow_links(cluster, mbit=60):
     """Loopback would be too fast for compression."""
     run(["tc", "qdisc", "add", "dev", "lo", "root", "handle", "1:", "htb"])
-    run(["tc", "class", "add", "dev", "lo", "parent", "1:", "classid", "1:1", "htb", "rate", "60mbit"])
+    run(["tc", "class", "add", "dev", "lo", "parent", "1:", "classid", "1:1", "htb", "rate", f"{mbit}mbit"])
     every = "{ " + ", ".join(map(cluster.prefix, cluster.sites)) + " }"
     rules = "".join(f"ip saddr {own} ip daddr {every} ip daddr != {own} meta priority set 0x10001; "
                     for own in map(cluster.prefix, cluster.sites))
@@ -128,6 +128,7 @@ def test(cluster):
     expect(setting(cluster) == "off" and "compression: off" in cluster.distcloud("policy", "show"), "it is not off at first")
     for words, reason in ((("--compression", "yes"), "on or off"), (("--compression", "on", "--alone", "x"), "go-on or wait")):
         expect(reason in cluster.distcloud("policy", "set", *words, well=(2,)) and setting(cluster) == "off", f"{words} is taken")
+    cluster.distcloud("policy", "set", "--links", "direct")     # relays/forwarding.py compresses with relays
     switch(cluster, "on")
     cluster.leader().kill()
     wait_for("another leader", cluster.leader)
@@ -190,6 +191,7 @@ def mixed(cluster):
     compare(cluster, cluster.sites[2], "mixed", text("mixed"))
     upgrade([s for s in cluster.servers if s not in first])
     cluster.distcloud("upgrade", "--finish")
+    cluster.distcloud("policy", "set", "--links", "direct")
     switch(cluster, "on")
     writes(cluster, "upgraded")     # over the connections that were made at the earlier level
     compare(cluster, cluster.sites[2], "upgraded", text("upgraded"))

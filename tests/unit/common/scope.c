@@ -28,6 +28,7 @@ static const char no_file[] =
 	" seen" /* an entry of the log */
 	" sender" /* a machine, which the first receiver names */
 	" wanted" /* bits of pages */
+	" forward_id forward_map voucher" /* for a relay's target */
 	" partial" /* a flag for each of the files in another field */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */

@@ -151,6 +151,8 @@ static int env_send(struct env *env, const struct msg *m)
 		disk_after(NULL, 0, deliver, h);
 		return 0;
 	}
+	if (m->dst == OTHER_CORE && rig.forwarding_fails)
+		return rig.forwarding_fails;
 	if (rig.heard)
 		rig.heard(m);
 	msg_print(m, line, sizeof(line));
@@ -196,10 +198,15 @@ static void on_open(void *ctx, int rc)
 	*out = rc;
 }
 
+static bool dial(void *ctx UNUSED, server_id_t core)
+{
+	return core == OTHER_CORE;
+}
+
 static void open_all(void)
 {
 	struct store_config sc = store_config();
-	struct replica_config rc = {.server = 1, .boot = RIG_BOOT, .list_few = 1};
+	struct replica_config rc = {.server = 1, .boot = RIG_BOOT, .list_few = 1, .dial = dial};
 	int result = 1;
 
 	store_open(&rig.store, rig.disk, rig.kv, 9, 1, &sc, on_open, &result);

@@ -18,6 +18,7 @@
 #define BLOCK_BYTES (1u << SHIFT)
 #define MAP 3
 #define PEER 31
+#define OTHER_CORE 2 /* the only one that it may dial */
 
 extern struct rig {
 	struct env env;       /* first */
@@ -31,6 +32,7 @@ extern struct rig {
 	uint64_t all;         /* told with writes */
 	void (*before)(struct msg *m);      /* may change a request */
 	void (*heard)(const struct msg *m); /* sees each reply */
+	int forwarding_fails; /* what a message to OTHER_CORE gets */
 	char log[65536];
 	size_t log_len;
 	struct iobuf *payload; /* of the last message with one */

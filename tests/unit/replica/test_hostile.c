@@ -3,6 +3,7 @@
 #include "tests/unit/replica/rig.h"
 
 #include "common/base/random.h"
+#include "common/wire/forward.h"
 #include "tests/support/chance.h"
 
 #define MESSAGES 20000
@@ -68,6 +69,7 @@ FILLER(space, MSG_SPACE)
 FILLER(forget, MSG_FORGET)
 FILLER(pins, MSG_PINS)
 FILLER(changes, MSG_CHANGES_GET)
+FILLER(route, MSG_ROUTE)
 #undef X
 
 static uint8_t some_stamping(void)
@@ -122,9 +124,26 @@ static void fill_some_install(struct msg *m)
 	m->payload = (struct slice){bulk, 0, MIN(m->install.sums.len * 512, bulk->size)};
 }
 
+static void fill_to_forward(struct msg *m)
+{
+	if (random_chance(&rnd, 200)) {
+		m->type = MSG_TYPE_route;
+		fill_route(&m->route);
+		return;
+	}
+	fill_some_install(m);
+	m->type = MSG_TYPE_copy;
+	m->copy = msg_copy_of(&m->install);
+	m->copy.forward = random_chance(&rnd, 900) ? OTHER_CORE : some_u32();
+	m->copy.set.len = random_chance(&rnd, 800) ? BLOCK_BYTES / PAGE_BYTES / 8 : m->copy.set.len;
+}
+
 static void fill(struct msg *m)
 {
-	switch (random_below(&rnd, 9)) {
+	switch (random_below(&rnd, 10)) {
+	case 9:
+		fill_to_forward(m);
+		break;
 	case 8:
 		fill_about_snapshots(m);
 		break;
@@ -136,6 +155,7 @@ static void fill(struct msg *m)
 		m->write.file = some_file();
 		m->write.op = random_below(&rnd, 20) ? (uint8_t)random_below(&rnd, 2) : 2;
 		m->write.again = random_chance(&rnd, 200);
+		m->write.forward = random_chance(&rnd, 300) ? OTHER_CORE : m->write.forward;
 		m->write.stamped = some_stamping();
 		m->write.epoch = m->write.version.epoch + m->write.again;
 		if (random_chance(&rnd, 500))
