@@ -270,4 +270,9 @@ enum leaseless_bug {
 	VOLUME_BUG_RECOVERY_MARK_STAYS, /* B18: ... or that replica also confirms a program's change alone */
 	VOLUME_BUG_FULL_MUST_CLOSE, /* B18: a full server that lacks very many blocks has to get them */
 	VOLUME_BUG_REPAIRED_FROM_LAG, /* A21: a lost block is copied from a replica that lacks a flush */
+	VOLUME_BUG_RELAY_ACKS_FOR_TARGET, /* Y1: a relay's acknowledgement counts for its target, too */
+	VOLUME_BUG_RELAYS_NEEDED,    /* Y2: a write is relayed although every quorum needs its target */
+	VOLUME_BUG_RELAY_NEVER_LATE, /* Y3: a route stays open however slow it is */
+	VOLUME_BUG_REPAIRS_FROM_AFAR, /* Y4: a repair reads the replica that is nearest to the file's holder */
+	VOLUME_BUG_FAR_SOURCE_AWAITED, /* P6: ... or waits for another source that has died */
 };

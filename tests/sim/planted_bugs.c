@@ -945,6 +945,7 @@ const struct planted_bug planted_bugs[] = {
         {"restore-drops-trash", "P12: a restore of the catalog removes what was in the trash",
          BUGS(CATALOG_BUG_RESTORE_DROPS_TRASH), .scenario = "trash", .seeds = 120},
 #include "tests/sim/planted_dense.def"
+#include "tests/sim/planted_relays.def"
 #include "tests/sim/planted_random.def"
 };
 const unsigned planted_bugs_n = ARRAY_LEN(planted_bugs);

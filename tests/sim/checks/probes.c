@@ -72,7 +72,15 @@ static void on_left(struct cluster *c, const uint64_t v[4])
 	check_wire_left(c, v[0], (server_id_t)v[1], v[2] >= LEVEL_DELETIONS);
 }
 
+static void on_forward(struct cluster *c, const uint64_t v[4])
+{
+	if (v[0] != MSG_TYPE_route && v[3] == STATUS_OK)
+		c->reached |= 1u << (v[0] == MSG_TYPE_write ? RARE_RELAYED_WRITE : RARE_RELAYED_COPY);
+}
+
 static const struct probe probes[] = {
+	{"forward", RARE_PATHS, on_forward},
+	{"relay.direct", RARE_RELAY_GIVEN_UP, NULL},
 	{"collect.left", RARE_PATHS, on_left},
 	{"write.flushed", RARE_PATHS, on_flushed},
 	{"durable", RARE_PATHS, on_durable},

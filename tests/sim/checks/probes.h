@@ -20,7 +20,10 @@
 	X(DOUBTED_FILE, "a file that a rolled-back disk doubts") \
 	X(LOSS_ACCEPTED, "an accepted loss") \
 	X(RECOVERY_ACCEPTS, "a recovery from what is left") \
-	X(QUORUMS_DROPPED, "the removal of a lost site's quorums")
+	X(QUORUMS_DROPPED, "the removal of a lost site's quorums") \
+	X(RELAYED_WRITE, "a write through a relay") \
+	X(RELAY_GIVEN_UP, "a relayed write that is sent directly after all") \
+	X(RELAYED_COPY, "a copy from one core server to another")
 
 enum rare_path {
 #define X(name, text) RARE_##name,

@@ -214,7 +214,7 @@ bool client_changes(const struct client *cl)
 	return cl->req.op == VOL_WRITE || cl->req.op == VOL_SETATTR || cl->req.op == VOL_FALLOCATE;
 }
 
-static unsigned features_of(const struct client *cl)
+static uint64_t features_of(const struct client *cl)
 {
 	const enum vol_op op = cl->req.op;
 

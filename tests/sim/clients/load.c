@@ -17,7 +17,7 @@ struct call {
 	struct vol_req req; /* first */
 	struct load *l;
 	bool busy;
-	nsec_t ended;
+	nsec_t began, ended;
 };
 
 struct load {
@@ -30,7 +30,7 @@ struct load {
 	uint64_t next_off, size;
 	unsigned unsynced, running;
 	bool stopping;
-	nsec_t commit_began, lap_began;
+	nsec_t commit_began, lap_began, longest_call;
 	uint64_t lap_bytes;
 	nsec_t *commit;
 	unsigned commits;
@@ -143,6 +143,7 @@ static void next_call(struct node *n, struct node_event *ev)
 			l->commit_began = n->c->w.now;
 		call->req = write_of(l, l->handle, next_place(l, call), l->kind.bytes);
 	}
+	call->began = n->c->w.now;
 	call->req.done = on_done;
 	vol_submit(n->volume, &call->req);
 }
@@ -165,6 +166,7 @@ static void on_done(struct vol_req *req)
 		world_fail(world_of(l), "load: call %d on %s gives %d", req->op, l->name, req->rc);
 		return;
 	}
+	l->longest_call = MAX(l->longest_call, world_of(l)->now - call->began);
 	if (req->op == VOL_WRITE) {
 		note_write(l, req);
 		l->lap_bytes += req->len;
@@ -220,8 +222,10 @@ struct load_lap load_lap(struct load *l)
 {
 	nsec_t now = world_of(l)->now;
 	struct load_lap lap = {.rate = l->lap_bytes * NSEC_SEC / (uint64_t)MAX(now - l->lap_began, 1),
-	                       .commits = l->commits};
+	                       .commits = l->commits, .longest_call = l->longest_call};
 
+	for (unsigned i = 0; i < l->kind.depth && !l->stopping; i++)
+		lap.longest_call = MAX(lap.longest_call, l->writer[i].began ? now - l->writer[i].began : 0);
 	if (l->commits > 0) {
 		qsort(l->commit, l->commits, sizeof(*l->commit), compare_times);
 		lap.median = l->commit[l->commits / 2];
@@ -230,6 +234,7 @@ struct load_lap load_lap(struct load *l)
 	}
 	l->lap_began = now;
 	l->lap_bytes = l->commits = 0;
+	l->longest_call = 0;
 	return lap;
 }
 
@@ -263,6 +268,17 @@ nsec_t load_take_over(struct load *l, struct node *other)
 	took = l->other.ended - began;
 	close_at(l, other, handle);
 	return took;
+}
+
+nsec_t load_commit(struct load *l, uint64_t off)
+{
+	const nsec_t began = world_of(l)->now;
+	struct vol_req write = write_of(l, l->handle, off, PAGE_BYTES);
+
+	write.flags = VOL_F_DSYNC;
+	note_write(l, &write);
+	run(l, l->n, write);
+	return l->other.ended - began;
 }
 
 nsec_t load_stop(struct load *l)

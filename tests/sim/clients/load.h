@@ -17,6 +17,7 @@ struct load_lap {
 	uint64_t rate;         /* bytes a second */
 	unsigned commits;      /* each from its first write to the end of its fdatasync */
 	nsec_t median, p99, longest;
+	nsec_t longest_call;   /* a single write or fdatasync, also if it is still under way */
 };
 
 struct load;
@@ -30,6 +31,7 @@ uint64_t load_size(const struct load *l); /* of its file */
 /* Each runs the world until it is done, and returns how long it took. The load goes on meanwhile. */
 nsec_t load_sync(struct load *l);
 nsec_t load_take_over(struct load *l, struct node *other); /* writes there once, and syncs */
+nsec_t load_commit(struct load *l, uint64_t off);          /* a page; only after load_stop() */
 /* Makes the catalog larger by so many MiB, until load_end(). */
 void load_fill_catalog(struct load *l, unsigned mib);
 /* Ends the writes under way and syncs. Returns how long that took. */

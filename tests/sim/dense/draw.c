@@ -85,6 +85,7 @@ static void draw_weights(void)
 		w[i] = draw(100) < percent[i] ? 2 + draw(7) : 0;
 	w[EPISODE_RESTART] = s->keepers ? w[EPISODE_RESTART] : 0;
 	w[EPISODE_RECONFIGURE] = s->classes || s->room1 ? w[EPISODE_RECONFIGURE] / 2 : 0;
+	w[EPISODE_RELAY] = s->relays ? 2 * w[EPISODE_RELAY] : 0;
 	w[EPISODE_UPGRADE] = s->older ? 1 + draw(2) : 0;
 	w[EPISODE_LOSE_DISK] += s->beyond * 3;
 	w[EPISODE_REMEDY] += (s->beyond || s->local) * draw(4);
@@ -154,6 +155,7 @@ static enum episode draw_episode(enum episode last)
 		AFTER(SLOW_DISK, STRAND, WRITER_FAILS, LONE_WRITE, LAG, WORK),
 		AFTER(RELOCATE, RELOCATE, REST, WRITER_FAILS, WRITER_FAILS, WORK),
 		AFTER(LOSE_DISK, RELOCATE, RELOCATE, LAG, WRITER_FAILS, WORK),
+		AFTER(RELAY, WRITER_FAILS, WRITER_FAILS, OUTAGE_TURNS, LAG, RELOCATE),
 		AFTER(IMAGES, WRITER_FAILS, OUTAGE_TURNS, OUTAGE_TURNS, LAG, ROT),
 	};
 #undef AFTER

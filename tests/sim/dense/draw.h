@@ -29,7 +29,8 @@
 	X(REMEDY, give_up, 12) \
 	X(UPGRADE, upgrade, 100) \
 	X(RESTORE, restore, 10) \
-	X(REST, rest, 25)
+	X(REST, rest, 25) \
+	X(RELAY, relay_writes, 100)
 
 enum episode {
 #define X(name, function, percent) EPISODE_##name,

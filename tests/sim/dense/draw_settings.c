@@ -56,4 +56,5 @@ void draw_settings(struct script_settings *s, uint32_t seed)
 	s->beyond = one_in(4);
 	s->converges = one_in(10);
 	s->last_site = one_in(s->room2 ? 3 : 16) ? 1 + draw(s->room1 ? 2 : s->sites) : 0;
+	s->relays = !one_in(3) ? 0 : one_in(4) ? 2 * PAGE_BYTES : 1;
 }

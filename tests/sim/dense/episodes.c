@@ -184,6 +184,44 @@ static void lone_write(void)
 	EMIT(WAIT, 20 + draw(200));
 }
 
+/* Writes in a row open a route, and then take it. The second hop, or the relay, may fail under the last
+ * ones. */
+static void relay_writes(void)
+{
+	static const uint8_t acknowledged = MSG_TYPE_write_reply;
+	struct node *replica[SLOTS];
+	const unsigned n = replicas_of(drawing.focus, replica), how = draw(6);
+
+	if (!drawing.host->alive)
+		change_host();
+	if (one_in(6))
+		EMIT(LINKS, draw(LINKS_POLICIES));
+	for (unsigned k = 1 + draw(3); k > 0; k--) {
+		operate(STEP_WRITE_SYNC, 0, draw_block());
+		EMIT(WAIT, 50 + 2 * drawing.d->settings->distance_ms + draw(100));
+	}
+	for (unsigned k = 0; k < n && how < 4; k++) {
+		const struct node *next = replica[(k + 1) % n];
+
+		if (how < 2 && next != replica[k]) {
+			EMIT(CUT_PAIR, replica[k]->id, next->id);
+			END(drawing.lasts, MEND_PAIR, replica[k]->id, next->id);
+		} else if (how == 2 && k == 0) {
+			EMIT(DELAY, replica[k]->id, MSG_TYPE_write, 20 + draw(one_in(2) ? 400 : 4000));
+			END(drawing.lasts, PASS, replica[k]->id);
+		}
+		if (how % 2 && replica[k]->site == drawing.host->site)
+			withhold_data(replica[k], drawing.lasts);
+	}
+	for (unsigned k = draw(3); k > 0; k--)
+		operate(STEP_WRITE, 0, drawing.focus);
+	operate(STEP_WRITE_SYNC, 0, drawing.focus);
+	if (one_in(2))
+		draw_await(&acknowledged, 1, 300);
+	else
+		EMIT(AWAIT_PROGRAMS, one_in(2) ? 300 : 3000);
+}
+
 static void use_images(void)
 {
 	const unsigned what = draw(8);

@@ -10,7 +10,7 @@ static enum simnet_verdict on_message(void *ctx, struct node *from, struct node 
 {
 	struct dense *d = ctx;
 
-	if (m->type == MSG_TYPE_seal || m->type == MSG_TYPE_write)
+	if ((m->type == MSG_TYPE_seal || m->type == MSG_TYPE_write) && from->kind == SERVER_ACCESS)
 		d->writer = from;
 	if (d->awaited[m->type] && !d->moment.type && (!d->awaited_from || d->awaited_from == from))
 		d->moment = (struct moment){(uint8_t)m->type, from, to};

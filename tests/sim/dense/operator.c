@@ -26,6 +26,8 @@ static void order_placement(struct dense *d, struct node *leader, const struct s
 		(void)!hint_drain(leader->hint, n->id, DRAIN_UNDO);
 	else if (s->kind == STEP_COPIES && level >= LEVEL_FOUR_COPIES && s->arg[0] / 2 + s->arg[0] % 2 == 2)
 		(void)!hint_set_copies(leader->hint, (uint8_t)s->arg[0]);
+	else if (s->kind == STEP_LINKS && level >= LEVEL_RELAYS)
+		(void)!hint_set_links(leader->hint, s->arg[0] % LINKS_POLICIES);
 	else if (s->kind == STEP_DISK_CLASS && n && d->settings->classes && level >= LEVEL_DISK_CLASSES)
 		(void)classing_set_disk(d->c, n->id, class_name(s->arg[1]));
 	else if (s->kind == STEP_PROJECT_CLASS && d->settings->classes && level >= LEVEL_DISK_CLASSES)

@@ -36,6 +36,7 @@
 	X(exceptions, "most exceptions of a close, if not the usual number", 0, 64) \
 	X(evicts, "hosts forget the versions of idle blocks", 0, 1) \
 	X(keepers, "access servers have keepers", 0, 1) \
+	X(relays, "the least bytes of a write that is relayed, if not the usual number", 0, 65536) \
 	X(beyond, "more disks may be lost than P1 allows", 0, 1) \
 	X(converges, "in the end the replicas become equal, and garbage goes", 0, 1) \
 	X(last_site, "once status is healthy in the end, this site is switched off", 0, 5)
@@ -101,6 +102,7 @@
 	X(ADD, "server %u is added") \
 	X(MOVE, "host %u moves file %u from site %u to site %u") \
 	X(COPIES, "the policy becomes %u copies") \
+	X(LINKS, "the policy for links becomes number %u") \
 	X(DISK_CLASS, "server %u gets class %u") \
 	X(PROJECT_CLASS, "the project gets class %u") \
 	X(ACCEPT_LOSS, "the operator accepts the loss of file %u") \

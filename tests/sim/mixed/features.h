@@ -36,7 +36,8 @@
 	X(STATS, "stats", 300)            /* a passive stat was answered while the writer was absent */ \
 	X(TWO_DISKS, "two-disks", 300)    /* a write was acknowledged where the data has a disk of its own */ \
 	X(FOUR, "four-copies", 0)         /* a file has four replicas; drawn with the small cluster's shape */ \
-	X(CLASSES, "classes", 0)          /* a project prefers some disks to others; drawn with projects */
+	X(CLASSES, "classes", 0)          /* a project prefers some disks to others; drawn with projects */ \
+	X(RELAYS, "relays", 400)          /* a write or a copy has come through a relay */
 
 enum feature {
 #define X(name, ...) FEATURE_##name,
@@ -45,13 +46,14 @@ enum feature {
 	FEATURES
 };
 
-_Static_assert(FEATURES <= 32, "a set of features is an unsigned");
+_Static_assert(FEATURES <= 64, "a set of features is a uint64_t");
 
-#define FEATURE(name) (1u << FEATURE_##name)
+#define FEATURE(name) ((uint64_t)1 << FEATURE_##name)
 #define FAULT_CLASSES 13u /* faults.h */
 
 struct met { /* in one run; a bit for each */
-	unsigned features, faults;
+	uint64_t features;
+	unsigned faults;
 };
 
 struct pairs { /* counts of runs */

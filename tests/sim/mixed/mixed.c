@@ -222,6 +222,17 @@ static void set_compression(struct cluster *c)
 	node_after(leader);
 }
 
+static void set_links(struct cluster *c)
+{
+	struct node *leader = awake_leader(c);
+
+	if (!leader || draw(c, 4) > 0)
+		return;
+	if (hint_set_links(leader->hint, draw(c, draw(c, 3) ? LINKS_DIRECT : LINKS_POLICIES)) == STATUS_OK)
+		world_trace(&c->w, "the operator changes the policy for links");
+	node_after(leader);
+}
+
 /* True if the catalog has it. */
 static bool set_to_a_second(struct node *leader, enum policy_time which)
 {
@@ -290,6 +301,8 @@ static void give_orders(struct mixed *m)
 		(void)set_local_files(c, NSEC_SEC);
 	if (HAS(c, COMPRESSION))
 		set_compression(c);
+	if (HAS(c, RELAYS))
+		set_links(c);
 	if (HAS(c, SCRUB))
 		watch_scrubs(c);
 	if (HAS(c, REBUILD))
@@ -376,9 +389,9 @@ static bool tenants_have_synced(const struct tenants *t)
 	return false;
 }
 
-static unsigned links_met(const struct cluster *c)
+static uint64_t links_met(const struct cluster *c)
 {
-	unsigned met = 0;
+	uint64_t met = (c->net.forwarded > 0) * FEATURE(RELAYS);
 
 	for (const struct node *n = c->node; c->net.links && n < c->node + c->nodes; n++) {
 		const struct compressor_stats *bytes = &simlink_compressor(c->net.links, n)->stats;

@@ -10,6 +10,7 @@
 #define COLD_FIRST_SEED 1000454000u /* the kept seeds below it stay the same runs */
 #define TWO_DISKS_FIRST_SEED 1000610000u
 #define DATA_SYNCS_FIRST_SEED 1000616000u
+#define RELAYS_FIRST_SEED 1000980000u
 
 static unsigned below(struct random *r, unsigned n)
 {
@@ -27,14 +28,14 @@ bool mixed_is(const struct run_options *o)
 	       !o->dense;
 }
 
-static unsigned draw_features(struct random *r, const struct run_options *o)
+static uint64_t draw_features(struct random *r, const struct run_options *o)
 {
 	static const unsigned per_mille[] = {
 #define X(name, text, runs) runs,
 		FEATURE_LIST(X)
 #undef X
 	};
-	unsigned features = o->nfs * FEATURE(NFS) | o->lists * FEATURE(LISTS) | o->shapes * FEATURE(SMALL) |
+	uint64_t features = o->nfs * FEATURE(NFS) | o->lists * FEATURE(LISTS) | o->shapes * FEATURE(SMALL) |
 	                    o->backups * FEATURE(LEASELESS) | o->restarts * FEATURE(RESTARTS) |
 	                    o->upgrade * FEATURE(UPGRADE) | o->votes * FEATURE(VOTES) |
 	                    o->projects * FEATURE(PROJECTS) | o->local * FEATURE(LOCAL) |
@@ -43,13 +44,15 @@ static unsigned draw_features(struct random *r, const struct run_options *o)
 
 	random_seed(&own, o->seed ^ 0x4eb01d); /* a kept seed without these features stays the same run */
 	for (unsigned i = 0; i < FEATURES; i++)
-		features |= (unsigned)random_chance(i < FEATURE_REBUILD ? r : &own, per_mille[i]) << i;
+		features |= (uint64_t)random_chance(i < FEATURE_REBUILD ? r : &own, per_mille[i]) << i;
 	if (features & FEATURE(COMPRESSION))
 		features |= FEATURE(LINKS);
 	if (o->seed < COLD_FIRST_SEED)
 		features &= ~(FEATURE(COLD) | FEATURE(STATS));
 	if (o->seed < TWO_DISKS_FIRST_SEED)
 		features &= ~FEATURE(TWO_DISKS);
+	if (o->seed < RELAYS_FIRST_SEED)
+		features &= ~FEATURE(RELAYS);
 	return features;
 }
 
@@ -147,6 +150,8 @@ void mixed_shape(struct shape *s, const struct run_options *o)
 	s->faults_for = (HAS(s, TAKEOVER) || s->lone_writers ? 5 : 2 + below(&r, 2)) * NSEC_SEC +
 	                below(&r, 2000) * NSEC_MSEC;
 	s->data_syncs = o->seed >= DATA_SYNCS_FIRST_SEED && !one_in(&r, 3);
+	if (HAS(s, RELAYS))
+		s->relay_bytes = one_in(&r, 3) ? PAGE_BYTES / 2 : 1;
 	if (o->until)
 		s->faults_for = o->until;
 }

@@ -31,7 +31,7 @@ struct tenants;
 struct shape {
 	uint64_t seed;
 	bool mixed;                 /* a run of mixed.h, */
-	unsigned features;          /* ... which has drawn these */
+	uint64_t features;          /* ... which has drawn these */
 	unsigned sites;             /* 3 to 12 */
 	unsigned cores_per_site;
 	bool small;                  /* three sites have votes, and fewer may have core servers (shapes.h): */
@@ -72,6 +72,7 @@ struct shape {
 	bool full_size;             /* buffers and journals have room for large files */
 	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
 	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
+	uint32_t relay_bytes;       /* the least of a write or a copy that is relayed; 0: as many as always */
 	uint64_t disk_bytes;        /* of a core server */
 	nsec_t seek_ns;             /* of those disks, all the run; 0: they do not seek */
 	bool data_apart;            /* most have a second disk for the data, and only that one seeks or fills */

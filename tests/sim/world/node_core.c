@@ -6,6 +6,7 @@
 #include "tests/sim/world/core_damage.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_kv_damage.h"
+#include "tests/sim/world/simrelay.h"
 
 static nsec_t store_now(void *ctx)
 {
@@ -87,6 +88,8 @@ static void on_open(void *ctx, int rc)
 	        .exceptions_max = n->c->shape.exceptions_max,
 	        .bad_max = n->c->shape.bad_max,
 	        .list_few = (n->site + n->id) % 4 ? 1 : 4,
+	        .dial = simrelay_dial,
+	        .ctx = n,
 	};
 	struct session_config session;
 

@@ -27,6 +27,7 @@ struct simlink {
 	struct cluster *c;
 	uint64_t rate, streams;
 	struct router {
+		uint64_t rate; /* 0: that of all links */
 		nsec_t free_at;
 		uint64_t carried;
 	} router[LINK_SITES + 1][LINK_SITES + 1];
@@ -107,7 +108,7 @@ static void transmit(struct simlink *l, struct stream *s)
 		tx_consume(tx, piece->len);
 	}
 	world_mix(&l->c->w, hash64(g->bytes, g->len));
-	r->free_at = MAX(r->free_at, l->c->w.now) + (nsec_t)(g->len * NSEC_SEC / l->rate);
+	r->free_at = MAX(r->free_at, l->c->w.now) + (nsec_t)(g->len * NSEC_SEC / (r->rate ? r->rate : l->rate));
 	r->carried += g->len;
 	node_event_at(s->to, r->free_at + l->c->net.latency[s->from->site][s->to->site], &g->ev);
 	g->ev.life = s->life;
@@ -229,6 +230,11 @@ void simlink_start(struct cluster *c, uint64_t rate)
 		        (struct compressor){.on = &n->env.compress, .site = n->site, .stopwatch = stopwatch};
 	*pings = (struct pings){.e = {.fire = ping_all, .drop = drop_pings}, .l = c->net.links};
 	ping_all(&pings->e);
+}
+
+void simlink_set_rate(struct simlink *l, unsigned from_site, unsigned to_site, uint64_t rate)
+{
+	l->router[from_site][to_site].rate = rate;
 }
 
 int simlink_send(struct simlink *l, struct node *from, struct node *to, const struct msg *m)

@@ -10,6 +10,7 @@ struct simlink;
 
 /* From now on every link carries so many bytes a second in each direction. */
 void simlink_start(struct cluster *c, uint64_t rate);
+void simlink_set_rate(struct simlink *l, unsigned from_site, unsigned to_site, uint64_t rate); /* 0: as all */
 void simlink_free(struct simlink *l); /* may be NULL */
 
 /* True if messages between the two take such a link. `l` may be NULL. */

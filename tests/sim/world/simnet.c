@@ -2,9 +2,11 @@
 
 #include "common/base/hash.h"
 #include "common/base/mem.h"
+#include "common/wire/forward.h"
 #include "common/wire/senders.h"
 #include "tests/sim/world/cluster.h"
 #include "tests/sim/world/simlink.h"
+#include "tests/sim/world/simrelay.h"
 #include "tests/support/chance.h"
 
 struct packet {
@@ -49,7 +51,15 @@ static struct slice own_payload(struct slice s)
 
 void simnet_arrived(struct simnet *s, const struct node *from, struct node *n, struct msg *m)
 {
-	m->via = from->id; /* as common/net has it: answers go back the way the question came */
+	const bool forwarded = n->kind == SERVER_CORE && msg_is_forwarded(m, from->id, from->kind);
+
+	if (forwarded && !simrelay_accepts(n, m)) {
+		world_trace(&s->c->w, "%u refuses a voucher of %u", n->id, m->src);
+		s->lost++;
+		return;
+	}
+	s->forwarded += forwarded && m->type != MSG_TYPE_route;
+	m->via = forwarded ? m->src : from->id; /* as common/net has it: answers go that way */
 	s->delivered++;
 	s->count[m->type]++;
 	world_mix(&s->c->w, (uint64_t)m->type << 32 ^ (uint64_t)n->id << 16 ^ m->src ^ m->id);
@@ -209,6 +219,7 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 	struct node *to = cluster_find(s->c, m.via ? m.via : m.dst);
 	uint32_t bytes = WIRE_HEADER_BYTES + m.payload.len;
 	nsec_t at, delay = 0;
+	uint8_t voucher[SIMRELAY_VOUCHER_BYTES];
 	struct simnet_pair *p;
 	bool spoiled = false;
 
@@ -216,8 +227,10 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 		m.src = from->id;
 	levels_stamp(&from->env.levels, from->id, &m);
 	/* With TLS that would end the connection. Hint servers relay hostile messages, too. */
-	CHECK(s->hostile.sent > 0 || !msg_forbidden(&m, from->id, from->kind, from->project));
-	if (!to || to == from || !s->pair[from->index][to->index].up)
+	CHECK(s->hostile.sent > 0 || msg_is_forwarded(&m, from->id, from->kind) ||
+	      !msg_forbidden(&m, from->id, from->kind, from->project));
+	if (!to || to == from || !s->pair[from->index][to->index].up ||
+	    (msg_forward_target(&m) && !simrelay_vouch(from, &m, voucher)))
 		return -ENOTCONN;
 	p = &s->pair[from->index][to->index];
 	if (p->clogged || p->bytes > SIMNET_QUEUE_BYTES_MAX(s->c->shape) ||
@@ -257,7 +270,7 @@ static bool may_connect(const struct node *a, const struct node *b)
 	if (a->kind == SERVER_HINT || b->kind == SERVER_HINT)
 		return true;
 	if (a->kind == b->kind)
-		return false;
+		return a->c->net.pair[a->index][b->index].dialed || a->c->net.pair[b->index][a->index].dialed;
 	return cluster_access_knows(a->kind == SERVER_ACCESS ? a : b, a->kind == SERVER_CORE ? a : b);
 }
 
@@ -317,6 +330,8 @@ static void change_view(struct event *e)
 	ab->changing = false;
 	if (up && ab->up != ba->up)
 		up = false; /* the rest of the old connection goes first */
+	if (up && !ab->up)
+		ab->connection = ba->connection = MAX(ab->connection, ba->connection) + 1;
 	if (up && !ab->up && s->links)
 		simlink_connected(s->links, &s->c->node[v->a], &s->c->node[v->b]);
 	set_view(s, v->a, v->b, up);
@@ -374,6 +389,7 @@ void simnet_node_died(struct simnet *s, struct node *n)
 			continue;
 		s->pair[n->index][i].up = false;
 		s->pair[n->index][i].clogged = false;
+		s->pair[n->index][i].dialed = false;
 		if (reset && s->pair[i][n->index].up)
 			schedule_change(s, a, b, world_between(&s->c->w, STREAM_NET, 0, 20 * NSEC_MSEC));
 	}

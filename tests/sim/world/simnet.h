@@ -36,7 +36,9 @@ struct simnet_pair {
 	bool cut;             /* packets from -> to are lost */
 	bool changing;        /* a change of view is on its way */
 	bool clogged;         /* from was told -EAGAIN and waits for the drained event */
+	bool dialed;          /* `from` is a core server that wants to forward to `to` */
 	uint32_t life;        /* of `to`, when the connection was opened */
+	uint32_t connection;  /* its number, which is the same at both ends */
 	uint32_t bytes;       /* in flight */
 	nsec_t slow;          /* added to the latency */
 	nsec_t last;          /* fifo: arrival of the last message */
@@ -53,6 +55,7 @@ struct simnet {
 	struct hostile hostile;
 	struct simlink *links;               /* NULL: no link limits the rate */
 	uint64_t sent, delivered, lost;
+	uint64_t forwarded;                  /* writes and installs that were delivered through a relay */
 	uint64_t count[MSG_TYPE_MAX];        /* delivered, by type */
 	void (*observe)(struct cluster *c, const struct node *from, const struct msg *m);
 	void (*arrived)(struct cluster *c, const struct node *at, const struct msg *m);
