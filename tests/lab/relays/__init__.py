@@ -1,0 +1,1 @@
+"""Large writes and repairs that core servers forward to each other, over emulated links."""
