@@ -40,6 +40,9 @@ class Distcloud(System):
     def delete_snapshot(self, image: str, name: str) -> None:
         self.cluster.distcloud("snapshot", "delete", self.folder(image), name, "--yes")
 
+    def tell_links(self, uplinks: bool) -> None:
+        self.cluster.distcloud("policy", "set", "--links", "uplink" if uplinks else "pairs")
+
     def wait_idle(self) -> None:
         self.cluster.wait_healthy()
 

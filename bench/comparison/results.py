@@ -122,8 +122,8 @@ def chart(results: Results) -> str:
     p, systems = Picture(WIDTH), [system for system in LABELS if system in results]
     title = f"Guests' disks. Three sites, emulated on one machine with {results[systems[0]]['cores']} cores"
     p.text(MARGIN, 28, title, FONT + 5, bold=True)
-    p.text(MARGIN, 48, f"Links of 1 Gbit/s, with {RTT_MS} ms of round trip unless a panel says otherwise. "
-           "Each panel has its own scale, from zero.", FONT)
+    p.text(MARGIN, 48, f"Each pair of sites has a link of 1 Gbit/s and {RTT_MS} ms of round trip, unless a panel says otherwise. "
+           "Each has its own scale, from zero.", FONT)
     for i, system in enumerate(systems):
         x, y = MARGIN + i % 2 * (WIDTH / 2 - MARGIN), 72.0 + i // 2 * 19
         p.box(x, y - 11, 18, 12, LEGEND[system][0])

@@ -2,7 +2,9 @@
 
 import abc
 import contextlib
+import dataclasses
 import glob
+import itertools
 import os
 import pathlib
 import subprocess
@@ -11,12 +13,14 @@ from collections.abc import Iterator
 
 import three_sites
 from cluster import Failure, run
-from drill import net
+from drill import breakable, net
+from drill.topology import Router, Topology
 
 from . import tree
 
 HERE, NEAR, AWAY = SITES = ("hiroshima", "kanazawa", "nara")    # the guest is in the first
 RATE, RTT_MS = 10**9, 10
+HUB = "hub"
 BUFFERS = 16 << 20
 SETTLE_SECONDS = 9      # distcloud takes a longer route for a queue until it measures its base delay again
 BUSY_IMAGES, BUSY_SHARE = 16, 8     # each has an eighth of a large image's size
@@ -27,13 +31,23 @@ def disk_bytes(image_bytes: int) -> int:
     return (3 + BUSY_IMAGES // BUSY_SHARE) * image_bytes + (2 << 30)
 
 
+def add_hub(topology: Topology) -> None:
+    """Each site gets a link to it. BGP prefers the direct links."""
+    like = next(iter(topology.links.values()))
+    for router in list(topology.routers):
+        link = dataclasses.replace(like, ends=(router, HUB), number=len(topology.links), delay=like.delay / 2)
+        topology.links[link.name] = link
+    topology.routers[HUB] = Router(HUB, max(router.asn for router in topology.routers.values()) + 1, len(topology.routers) + 1)
+
+
 class Sites:
     """All systems get the same hosts: with large buffers, and with BBR, which distcloud would choose by itself."""
 
     def __init__(self, directory: str, bindir: str, image_bytes: int) -> None:
         topology = three_sites.triangle(RTT_MS, cores=1, mbit=RATE // 10**6)
         topology.hosts.congestion, topology.hosts.buffers, topology.hosts.slow_start_after_idle = "bbr", BUFFERS, False
-        self.directory, self.image_bytes, self.rtt_ms = directory, image_bytes, float(RTT_MS)
+        add_hub(topology)
+        self.directory, self.image_bytes, self.rtt_ms, self.uplinks = directory, image_bytes, float(RTT_MS), False
         device = os.stat(directory).st_dev
         disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
         self.disk = disk.parent if (disk / "partition").exists() else disk
@@ -41,11 +55,17 @@ class Sites:
         self.network.up()
         self.network.wait_converged(60)
 
-    def links(self, rtt_ms: float, loss: float = 0) -> None:
-        self.network.set_links(delay=rtt_ms / 2e3, loss=loss)
-        if rtt_ms > self.rtt_ms:
+    def links(self, rtt_ms: float, loss: float, uplinks: bool) -> None:
+        """uplinks: all that leaves a site takes its link to the hub."""
+        topology = self.network.topology
+        for link in topology.links.values():
+            for direction in (0, 1):
+                self.network.wan.set(link.name, direction, delay=rtt_ms / (4e3 if HUB in link.ends else 2e3), loss=loss)
+        for site, other in itertools.permutations(SITES, 2) if uplinks != self.uplinks else ():
+            breakable.set_route(self.network, None, ("route", topology.sites[site].router, other), None, HUB if uplinks else None)
+        if rtt_ms > self.rtt_ms or uplinks > self.uplinks:
             time.sleep(SETTLE_SECONDS)
-        self.rtt_ms = rtt_ms
+        self.rtt_ms, self.uplinks = rtt_ms, uplinks
 
     @contextlib.contextmanager
     def unlimited(self) -> Iterator[None]:
@@ -114,6 +134,9 @@ class System(abc.ABC):
 
     def delete_snapshot(self, image: str, name: str) -> None:
         raise NotImplementedError
+
+    def tell_links(self, uplinks: bool) -> None:
+        """As an administrator would, who knows whether each site has one uplink, or each pair a link."""
 
     def wait_idle(self) -> None:
         """Until all replicas are whole."""

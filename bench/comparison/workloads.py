@@ -65,7 +65,8 @@ class Guest:
         return images
 
     def prepare(self, workload: "Workload") -> None:
-        self.sites.links(workload.rtt_ms, workload.loss)
+        self.system.tell_links(workload.uplinks)
+        self.sites.links(workload.rtt_ms, workload.loss, workload.uplinks)
         if workload.aged:
             self.age()
         if workload.busy and not self.busy:
@@ -229,6 +230,7 @@ class Workload(NamedTuple):
     measure: Callable[[Guest], Figure]
     rtt_ms: float = RTT_MS
     loss: float = 0
+    uplinks: bool = False   # each site has one link, in place of one for each pair
     aged: bool = False
     busy: bool = False
     cuts: bool = False
@@ -248,6 +250,7 @@ WORKLOADS = {
                             lambda g: g.reads(PAGE, "--rw=randread", "--bs=4k", "--iodepth=32")),
     "write": Workload([Row("sequential writes, 4 MiB", "MiB/s")], Guest.copy, turns=3, all_repeat=True),
     "beside": Workload([Row("a commit beside a copy", "ms"), Row("a copy beside commits", "MiB/s")], Guest.beside_a_copy),
+    "uplink": Workload([Row("one uplink: sequential writes", "MiB/s")], Guest.copy, uplinks=True, turns=3, all_repeat=True),
     "lossy-commit": Workload([Row("1 % loss: a commit", "ms")], Guest.commits, loss=LOSS, turns=1),
     "lossy-write": Workload([Row("1 % loss: sequential writes", "MiB/s")], Guest.copy, loss=LOSS, turns=3),
     "randwrite": Workload([Row("random writes, depth 32", "/s")],
