@@ -14,6 +14,7 @@
  * Announcement and marks are extended attributes of the image. Only the holder of one seat changes the mark of
  * the other, and ids are not used again, so old values do no harm. */
 #include "access-server/nbd/state.h"
+#include "common/base/hash.h"
 #include "common/wire/external/qemu_locks.h"
 
 #include <fcntl.h>
@@ -392,6 +393,10 @@ static void test_source(struct client *cl, void (*then)(struct step *s))
 
 static void park(struct client *cl, struct piece *p)
 {
+	if (p->req.op == VOL_WRITE && !p->req.data_sum) { /* it may wait here for long (P7) */
+		p->req.data_sum = hash64(slice_data(p->req.data), p->req.data.len);
+		p->req.page_sums = NULL;
+	}
 	DL_APPEND2(cl->parked, p, parked_prev, parked_next);
 	if (cl->checking)
 		return;
@@ -422,6 +427,10 @@ bool writer_changed(struct piece *p)
 	cl->changes--;
 	if (p->req.rc != -EAGAIN)
 		return true;
+	if (p->req.op == VOL_WRITE) { /* its data may have changed while it has waited for the lease (P7) */
+		p->req.data_sum = p->req.sum;
+		p->req.page_sums = p->req.sum_by_pages ? p->req.page_sums : NULL;
+	}
 	cl->seen = p->req.attr.epoch;
 	if (cl->seen == cl->epoch)
 		writer_change(p);

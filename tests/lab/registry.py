@@ -507,7 +507,7 @@ TESTS = [
               for fault in ("osaka-dies", "nara-dies", "witness-dies", "osaka-cut", "nara-cut", "witness-cut", "link")),
             needs="tun"),
     *script("faults/hostile.py", address("hostile", 40, megabytes=3400)),
-    *script("faults/damaged_buffer.py", full("damaged_buffer", 15, megabytes=1200)),
+    *script("faults/damaged_buffer.py", full("damaged_buffer", 15, megabytes=1200), needs="qemu-io"),
     *script("faults/unfit_kernel.py", full("unfit_kernel", 5, megabytes=400)),
     *script("faults/identity.py", full("identity", 30)),
     *script("faults/quick_restarts.py", full("quick_restarts", 25)),

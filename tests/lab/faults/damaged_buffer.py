@@ -19,6 +19,7 @@ sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.faults.buffered_writes import INLINE_MAX, OLD, stand_still, synced_file
 from lab.monitoring.alerting import warns
 from lab.monitoring.watching import need, serve_http
+from lab.nbd import nbd_lab
 from lab.posix.posix_calls import expect, fails, read
 from lab.restart.successors import kill, log_of
 from cluster import Cluster, main_guard, wait_for
@@ -153,8 +154,30 @@ def waiting_write(cluster, name, between, length=4096, call=os.pwrite):
     was_refused(cluster, name, fd)
 
 
+def waiting_nbd_write(cluster, length):
+    """The lease comes with a new epoch, so the NBD server submits the write again."""
+    server, other = cluster.of("access")[:2]
+    name, pattern = f"nbd-{length}", 0xa0 + length.bit_length()
+    nbd_lab.make_file(server, name, 1 << 20, OLD)
+    guest = nbd_lab.QemuIo(nbd_lab.export(server, name, "--format", "raw"))
+    guest.do("write -f 512k 4k")
+    with open(f"{other.mount}/{name}", "r+b", buffering=0) as f, ThreadPoolExecutor(1) as pool:
+        f.write(OLD)
+        os.fsync(f.fileno())
+        stand_still(other)
+        try:
+            write = pool.submit(guest.ask, f"write -f -P {pattern} 0 {length}")
+            damage(server, bytes([pattern]) * length)
+        finally:
+            os.kill(other.pid(), signal.SIGCONT)
+        expect(f"an error for the write to {name}", "Input/output error" in write.result(), True)
+        expect(f"the start of {name}", os.pread(f.fileno(), len(OLD), 0), OLD)
+    guest.kill()
+
+
 def test(cluster):
     serve_http(cluster)
+    nbd_lab.turn_on(cluster)
     cluster.start()
     cluster.demand_tls()
     intact_writes_outlive_the_server(cluster)
@@ -163,6 +186,8 @@ def test(cluster):
         warns(cluster, "buffer-damaged", cluster.of("access")[0], f"/{name}-waiting")
         waiting_write(cluster, f"{name}-waiting-large", between, LARGE, write_and_sync)
         accepted_writes(cluster, data_cases(name), between)
+    for length in 8192, LARGE:
+        waiting_nbd_write(cluster, length)
     # Only a successor reads these.
     accepted_writes(cluster, {f"{field}-{length}": (at, length, field) for field, at in (("length", 12345), ("offset", 23456))
                               for length in (300, 3000)}, kill)
