@@ -151,7 +151,10 @@ static void want_tail(struct restore_file *f)
 		if ((f->best[n].no + 1) << f->i.block_shift <= f->i.size)
 			return;
 		infer_view(&f->evidence, &f->layout, f->best[n].no, &f->tail.view);
-		if (f->tail.view.winner.pages > 0 && version_cmp(f->tail.view.winner.rank.version, known) > 0)
+		if (version_cmp(f->tail.view.winner.rank.version, known) <= 0)
+			continue;
+		f->end_changed = true;
+		if (f->tail.view.winner.pages > 0)
 			f->tail.untried = f->tail.view.holding;
 	}
 }
@@ -177,7 +180,7 @@ static void guess_size(struct restore_file *f, struct version newest, struct res
 	const bool unreadable = !f->record && version_cmp(f->attr.view.winner.rank.version, told(&f->i)) > 0;
 
 	e->data_end = f->i.size;
-	if (end <= f->i.size && !unreadable)
+	if (end <= f->i.size && !unreadable && !f->end_changed)
 		return;
 	e->findings |= FINDING(GUESSED);
 	if (is_being_cut(f))

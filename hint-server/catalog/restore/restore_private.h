@@ -60,6 +60,7 @@ struct restore_file {
 	bool doubted; /* in that layout, a close that may not be meant for a block hides its last write */
 
 	struct wanted_page attr, tail;
+	bool end_changed; /* a block at or beyond its end is newer than its size, even if only by a discard */
 	uint8_t *record; /* the attribute record's page, if it is newer than the copy */
 };
 

@@ -46,23 +46,6 @@ static bool has_synced_data(const struct history *h, uint32_t file)
 	return false;
 }
 
-/* A write beyond that size was punched out again. If only the catalog had the size, no disk shows it. */
-static bool may_end_in_hole(const struct history *h, uint32_t file, uint64_t size)
-{
-	const uint64_t units = size / h->file[file].unit_bytes;
-
-	for (const struct hist_op *p = h->op; p < h->op + h->ops; p++) {
-		if (p->file != file || p->type != HIST_WRITE || p->value || p->cut)
-			continue;
-		for (const struct hist_op *w = h->op; w < h->op + h->ops; w++)
-			if (w->file == file && w->type == HIST_WRITE && w->value && w->begun <= p->ended &&
-			    w->unit + w->units > MAX(units, p->unit) &&
-			    w->unit + w->units <= p->unit + p->units)
-				return true;
-	}
-	return false;
-}
-
 /* Its reads fail, until the administrator accepts the gaps. */
 static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 {
@@ -190,7 +173,7 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 	}
 	if (HAS(r, f, GUESSED))
 		file->guessed_at = history_stamp(&r->c->hist);
-	file->guessed |= HAS(r, f, GUESSED) || may_end_in_hole(&r->c->hist, f, i.fields.size);
+	file->guessed |= HAS(r, f, GUESSED);
 	/* The only copy of a block that nobody has synced may be unreadable, or wait for a replaced disk. */
 	file->gone |= HAS(r, f, THIN) && (some_disk_has_rotted(r->c) || HAS(r, f, WAITS)) &&
 	              !has_synced_data(&r->c->hist, f);
