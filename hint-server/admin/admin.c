@@ -164,7 +164,8 @@ static bool run_drain(struct admin_call *call, const struct drain_request *in, s
 	if (out->costs && !in->confirm)
 		return admin_reject(call, STATUS_NO_SPACE,
 		                    "too little would be left: %s. %s first, or "
-		                    "repeat the command with --accept-less-safety", out->costs,
+		                    "repeat the command with --accept-less-safety once distcloud scrub has "
+		                    "read the copies that stay", out->costs,
 		                    by_silence ? "Bring that server back" : "Add core servers");
 	s = name ? hint_drain_site(h, site, word) : hint_drain(h, server, word);
 	if (s != STATUS_OK && s != STATUS_EXISTS)
