@@ -113,6 +113,8 @@ static void say_refused(struct server *s, enum status status)
 {
 	const char *why = status_text(status), *what_to_do = "";
 
+	if (status == STATUS_BUSY && session_outvoted(s->session)) /* session.link_cut has said why */
+		return;
 	if (is_wrong_catalog(status) || !is_news(s, status))
 		return;
 	if (status == STATUS_BUSY) {
