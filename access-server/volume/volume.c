@@ -11,7 +11,8 @@
 #define TURN_ITEMS 4096
 #define EXCEPTIONS_MAX 65536 /* what a core server accepts in one CLOSE */
 #define DEFAULT_BACKLOG (4u << 20)
-#define DEFAULT_RELAY_BYTES (256u << 10)
+#define DEFAULT_RELAY_BYTES (64u << 10)
+#define DEFAULT_RELAY_BACKLOG (2u << 20)
 #define DEFAULT_BUFFER ((uint64_t)256 << 20)
 
 /* --- life --- */
@@ -46,6 +47,8 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.backlog_bytes = DEFAULT_BACKLOG;
 	if (v->config.relay_bytes == 0)
 		v->config.relay_bytes = DEFAULT_RELAY_BYTES;
+	if (v->config.relay_backlog == 0)
+		v->config.relay_backlog = DEFAULT_RELAY_BACKLOG;
 	if (v->config.journal_slack_bytes == 0)
 		v->config.journal_slack_bytes = CAPACITY_PROMISED;
 	if (v->config.exceptions_max == 0)

@@ -22,7 +22,8 @@ struct volume_config {
 	uint8_t block_shift;             /* of new files; default BLOCK_SHIFT_DEFAULT */
 	uint64_t buffer_bytes;           /* write buffer; default 256 MiB */
 	uint64_t backlog_bytes;          /* of it, what a file may always have; default 4 MiB */
-	uint32_t relay_bytes;            /* smaller records and blocks are never relayed; default 256 KiB */
+	uint32_t relay_bytes;            /* smaller records and blocks are never relayed; default 64 KiB */
+	uint32_t relay_backlog;          /* nor are records of a file with less unsettled; default 2 MiB */
 	uint64_t journal_slack_bytes;    /* space asked of each core server in advance */
 	nsec_t stale_after;              /* a replica that is silent for so long becomes stale; default 1 s */
 	nsec_t repair_every;             /* how often background repair looks for work; default 2 s */

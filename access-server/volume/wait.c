@@ -132,7 +132,7 @@ static void blame_record(struct wait_culprits *c, const struct record *r)
 
 		if (block_stale(b->f, b) >> i & 1)
 			blame_core(c, b->f->v, b->server[i], "stale");
-		else if (version_cmp(b->durable[i], r->version) < 0)
+		else if (version_cmp(b->durable[i], r->version) < 0 && !record_awaits_relay(r, i))
 			blame_core(c, b->f->v, b->server[i], b->no_space >> i & 1 ? "full" : "pending");
 	}
 }
@@ -271,7 +271,7 @@ static enum wait_reason for_space(struct file *f, const struct vol_req *req, str
 
 static enum wait_reason for_buffer(struct file *f, struct wait_culprits *c)
 {
-	blame_record(c, f->blocks.kept);
+	blame_record(c, f->blocks.relayed && f->blocks.unflushed ? f->blocks.unflushed : f->blocks.kept);
 	if (c && c->n == 0 && f->v->blocks.dirty) /* other files fill it */
 		blame_record(c, f->v->blocks.dirty->records);
 	return WAIT_BUFFER;

@@ -78,6 +78,7 @@ void relays_judge(const struct network_found *f, struct report *r)
 		report_say(r, REPORT_NOTICE,
 		           "the core server on %s cannot reach that at %s, so large writes and repairs cross "
 		           "the links twice: with that port open, a copy between sites can be up to twice as "
-		           "fast; or run distcloud policy set --links direct",
+		           "fast; if only core servers are kept apart, and on purpose: "
+		           "distcloud policy set --links direct",
 		           out->blocked.at[0]->from, out->blocked.at[0]->addr);
 }

@@ -46,4 +46,5 @@ void bulk_acked(struct record *r, unsigned i)
 	p->busy += waited;
 	p->gap = bulk_gap_after(p->gap, waited);
 	p->acked_at = v->now;
+	p->outrun = r->flushed && backlog_outruns(&r->b->f->blocks.backlog);
 }

@@ -5,11 +5,11 @@
  * - Over one uplink all blocks go through the same site, which is the nearer one. If they took turns, the
  *   bursts of the second hop would meet the first hop on one downlink.
  * - Where each pair of sites has a link, a block takes the direction whose queue ends sooner, which fills both.
- * - A relay that is far slower than its target would hold up flushes that the target could confirm. */
+ * - A relay that is far slower than its target, or that the writer has left behind, would hold up flushes that
+ *   the target could confirm. */
 #include "access-server/volume/blocks/writer.h"
 
-#define BACKLOG_RECORDS 8 /* of volume_config.relay_bytes, that the file has unsettled with this one */
-#define SLOWER_MAX 3      /* as in common/schedule/backlog.h, a slower replica is not waited for */
+#define SLOWER_MAX 3 /* as in common/schedule/backlog.h, a slower replica is not waited for */
 #define FORWARDED_BYTES_MAX (64u << 20) /* on one second hop: half of what a relay keeps by default */
 #define FLUSHES_WITHIN (250 * NSEC_MSEC)
 
@@ -57,6 +57,8 @@ static bool may_go_first(const struct block *b, unsigned relay, unsigned target)
 	const bool flushes =
 		f->io.flushing || (f->io.synced_at && f->v->now < f->io.synced_at + FLUSHES_WITHIN);
 
+	if (peer_of(b, target)->bulk.outrun) /* so that it catches up */
+		return true;
 	if (site[relay] == site[target])
 		return b->server[relay] < b->server[target];
 	if (f->v->env->links == LINKS_PAIRS)
@@ -64,12 +66,13 @@ static bool may_go_first(const struct block *b, unsigned relay, unsigned target)
 	return site[relay] < site[target] ? !is_farther(b, relay, target) : is_farther(b, target, relay);
 }
 
-static bool is_fast_enough(const struct peer *relay, const struct peer *target)
+bool relay_keeps_up(const struct peer *relay, const struct peer *target)
 {
 	const uint64_t bytes = 1u << 20;
 
-	return bulk_is_measured(relay) && (!bulk_is_measured(target) ||
-	                                   bulk_takes(relay, bytes) <= SLOWER_MAX * bulk_takes(target, bytes));
+	if (!bulk_is_measured(relay) || relay->bulk.outrun)
+		return false;
+	return !bulk_is_measured(target) || bulk_takes(relay, bytes) <= SLOWER_MAX * bulk_takes(target, bytes);
 }
 
 /* A relayed record could overtake an earlier one that waits in the queue of the target's own connection. */
@@ -91,7 +94,7 @@ static bool is_usable(const struct record *r, struct relay_path *path)
 	return path->route && path->route->state == ROUTE_OPEN &&
 	       path->route->writes.second_hop.bytes < FORWARDED_BYTES_MAX &&
 	       !hop_is_late(&path->route->writes.second_hop, b->f->v->now) &&
-	       is_fast_enough(peer_of(b, path->relay), peer_of(b, path->target)) &&
+	       relay_keeps_up(peer_of(b, path->relay), peer_of(b, path->target)) &&
 	       !could_overtake(r, path->target);
 }
 
@@ -105,8 +108,8 @@ bool relay_choose(const struct record *r, struct relay_path *out)
 		*out = b->relayed->path;
 		return is_usable(r, out);
 	}
-	if (f->blocks.backlog.unsettled < (uint64_t)BACKLOG_RECORDS * f->v->config.relay_bytes ||
-	    f->lease.phase != PHASE_IDLE || f->lease.recalled)
+	if (f->blocks.backlog.unsettled < f->v->config.relay_backlog || f->lease.phase != PHASE_IDLE ||
+	    f->lease.recalled)
 		return false;
 	for (unsigned n = 0; n < SLOTS * SLOTS; n++) {
 		struct relay_path path = {.relay = n / SLOTS, .target = n % SLOTS};

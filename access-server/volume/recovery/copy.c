@@ -679,7 +679,7 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 static void give_up(struct copy *c)
 {
 	if (c->forwarded)
-		route_close(c->f->v, c->route, "has not forwarded a copy in time");
+		route_close(c->f->v, c->route, "a forwarded repair is late");
 	copy_end(c, COPY_AGAIN);
 }
 

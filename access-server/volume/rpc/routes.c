@@ -34,7 +34,7 @@ static void pause_route(struct volume *v, struct route *route, const char *why)
 	route->pause = MIN(MAX(2 * before, PAUSE_MIN), PAUSE_MAX);
 	route->probe_at = v->now + route->pause;
 	if (before < PAUSE_MAX)
-		vol_note(v, "volume.relay", "server=%u target=%u %s: data goes directly for %" PRId64 " ms",
+		vol_note(v, "volume.relay", "relay=%u target=%u %s: data goes directly for %" PRId64 " ms",
 		         route->ends.relay, route->ends.target, why, route->pause / NSEC_MSEC);
 	enter(v, route, ROUTE_CLOSED);
 }
@@ -53,7 +53,7 @@ static void probe(struct volume *v, struct route *route)
 
 	if (route->probes == PROBES_MAX) {
 		route->blocked = true;
-		pause_route(v, route, "does not reach the target");
+		pause_route(v, route, "the relay does not reach the target");
 		return;
 	}
 	if (route->state == ROUTE_CLOSED)
@@ -109,7 +109,8 @@ void route_answered(struct volume *v, const struct msg *m)
 		route->opened_at = v->now;
 		route->blocked = false;
 	} else if (r->status != STATUS_OK && m->src == r->relay) {
-		route_close(v, route, r->status == STATUS_BUSY ? "has no memory for more" : "cannot forward");
+		route_close(v, route,
+		            r->status == STATUS_BUSY ? "the relay has no memory" : "the relay cannot forward");
 	}
 }
 
@@ -119,7 +120,7 @@ void routes_peer_down(struct volume *v, server_id_t peer)
 	for (struct route *route = v->rpc.routes; route; route = route->hh.next)
 		if (route->ends.relay == peer || route->ends.target == peer)
 			route_close(v, route,
-			            route->ends.relay == peer ? "is down" : "has a target that is down");
+			            route->ends.relay == peer ? "the relay is down" : "the target is down");
 }
 
 void routes_free(struct volume *v)

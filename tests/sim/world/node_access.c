@@ -181,6 +181,7 @@ void access_begin(struct node *n)
 	        .buffer_bytes = ACCESS_BUFFER_BYTES(n->c->shape),
 	        .backlog_bytes = n->c->shape.backlog_bytes,
 	        .relay_bytes = n->c->shape.relay_bytes,
+	        .relay_backlog = 8 * n->c->shape.relay_bytes,
 	        .journal_slack_bytes = n->c->shape.full_size ? 0 : 1u << 20,
 	        .follow_writer = n->c->shape.follow_writer,
 	        .held_max = n->c->shape.held_max,

@@ -112,10 +112,11 @@ static void end(struct cluster *c, struct load *copy)
 
 void scenario_relay_once(struct cluster *c)
 {
+	static const struct load_kind cp_kind = {128u << 10, 1, false, 0, FILE_MIB * MIB};
 	struct load *copy;
 
 	begin(c);
-	copy = load_start(stage_access(c, 1), &copy_kind);
+	copy = load_start(stage_access(c, 1), c->shape.seed % 2 ? &cp_kind : &copy_kind);
 	expect_copy(c, copy, 85, 1);
 	set_links(c, LINKS_PAIRS);
 	expect_copy(c, copy, 160, 1);
@@ -213,6 +214,26 @@ void scenario_relay_slow(struct cluster *c)
 		simlink_set_rate(c->net.links, from, to, how == 1 ? RATE / 2 : RATE / 10);
 	expect_no_stall(c, copy);
 	simlink_set_rate(c->net.links, from, to, 0);
+	end(c, copy);
+}
+
+/* The relay answers probes, but falls far behind. Afterwards it is fast again, and still has a backlog. */
+void scenario_relay_lags(struct cluster *c)
+{
+	struct load *copy = begin_flushing(c);
+	const nsec_t runs = 30 * NSEC_MSEC, stops = world_between(&c->w, STREAM_OPERATOR, 3 * runs, 15 * runs);
+	const nsec_t until = c->w.now + world_between(&c->w, STREAM_OPERATOR, FAULT_LASTS, 2 * FAULT_LASTS);
+
+	if (c->shape.seed % 2)
+		simlink_set_rate(c->net.links, 1, 2, RATE / 20);
+	while (c->w.now < until) {
+		if (c->shape.seed % 2 == 0)
+			node_pause(stage_core(c, 2, 0), c->w.now + stops);
+		stage_wait(c, stops + runs);
+	}
+	simlink_set_rate(c->net.links, 1, 2, 0);
+	stage_wait(c, FAULT_LASTS);
+	expect_no_stall(c, copy);
 	end(c, copy);
 }
 
