@@ -15,7 +15,7 @@ import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.monitoring.watching import expect, host, scrape, serve_http, total
-from lab.operations.compression import Counted, compare, slow_links, switch, write
+from lab.operations.compressing import Counted, compare, slow_links, switch, write
 from cluster import Cluster, main_guard, run, wait_for
 
 MIB = 1 << 20

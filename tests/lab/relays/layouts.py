@@ -76,6 +76,12 @@ def sent_by(cluster: NetCluster, site: str) -> int:
     return sum(counts[link.name][link.ends.index(router)]["bytes"] for link in t.links_of(router))
 
 
+def received_by(cluster: NetCluster, site: str) -> int:
+    counts, t = cluster.network.wan.show(), cluster.network.topology
+    router = t.sites[site].router
+    return sum(counts[link.name][1 - link.ends.index(router)]["bytes"] for link in t.links_of(router))
+
+
 def sent_by_all(cluster: NetCluster) -> int:
     return sum(sent_by(cluster, site) for site in SITES)
 
