@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Everything together, with TLS over lossy links and by the commands of the manual. The guests of the previous release use the
 mount, NFS and NBD, some with local durability, and have its trash, schedules and backups. The cluster is upgraded under them, and
-gets a second class of disks and cold indexes. They migrate, restart by themselves, and go through a rebuild, the trash, a restore
-from a backup, a replaced disk, a replaced machine, a lost site and a restore of the catalog. Every disk, snapshot and backup is
-compared with a model (disk_model.py).
+gets a second class of disks and cold indexes. A voter and an index are damaged. The guests migrate, restart by themselves, and
+go through a rebuild, the trash, a restore from a backup, a replaced disk, a replaced machine, a lost site and a restore of the
+catalog. Every disk, snapshot and backup is compared with a model (disk_model.py).
 
 usage: story.py BINDIR DIRECTORY RELEASE
 """
@@ -19,8 +19,9 @@ from lab.install.page_reader import mount_disk
 from lab.released.upgrading import NEW_LEVEL, programs_of
 from lab.story import story_world
 from lab.story.story_chapters import Chapters
-from lab.story.story_classes import ARCHIVE, CLASS, PROJECT, add_slow_disk, move_archive, wait_in_their_classes
+from lab.story.story_classes import ARCHIVE, PROJECT, add_slow_disk, move_archive, wait_in_their_classes
 from lab.story.story_cold import make_cold
+from lab.story.story_damage import damage_a_voter, damage_an_index
 from lab.story.story_failover import end_old_machines, only_seems_lost, protected
 from lab.story.story_guests import KEEP, LAG, PATIENCE, Timer, digest, read
 from lab.story.story_world import CONFIG, SITES, SNAPSHOT_EVERY, say
@@ -83,9 +84,7 @@ class Story(Chapters):
         first = self.hosts[0]
         expect(self.disks_listed(first.run("distcloud image list", seconds=PATIENCE)), "a disk is not listed")
         first.says("distcloud trash list", f"/{PROJECT}/scans/disk0.raw")
-        for words in ("machine fenced st2", f"disk set --yes --class {CLASS} {SECOND_CORE}", f"project set {PROJECT} --class {CLASS}"):
-            first.says(f"distcloud {words}", "upgrade", well=(2,))
-        first.says("fence_distcloud -o off -n st2", "upgrade", well=(1,))
+        first.says("distcloud policy set --links pairs", "upgrade", well=(2,))
 
     def upgrade(self):
         first = self.hosts[0]
@@ -329,6 +328,8 @@ def test(sites):
     story.upgrade_and_add_a_class()
     story.move_an_index()
     make_cold(story)
+    damage_a_voter(story, *story.named("st2 db"))
+    damage_an_index(story, *story.named("st2 db"))
     story.migrate()
     story.restart_by_themselves()
     story.delete_and_rebuild()

@@ -100,6 +100,8 @@ class Chapters(World):
             guest.pace = PACE / 8
         for guest in local:
             guest.goes_on(30)
+        self.wait("the intent logs of the local guests", lambda: len(local) <= sum(
+            bool(group["files"]) for group in self.hosts[0].json("durability show").get("groups", [])))
         self.type(self.hosts[0], "distcloud durability show")
         self.sites.set_loss(hosts[0].site, loss=1)
         time.sleep(3 * LAG)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two rooms and a witness, with the guests and models of story.py. The cluster changes to four copies under them. With cold
 indexes it then loses a disk, the link between the rooms, a whole room, and a disk of the room that is left. Guests restart in the
-other room by themselves. Every disk, snapshot and backup is compared with a model (disk_model.py).
+other room by themselves. At last a room returns that is too full to catch up. Every disk, snapshot and backup is compared with a model (disk_model.py).
 
 usage: story_rooms.py BINDIR DIRECTORY
 """
@@ -11,14 +11,16 @@ import sys
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab.install.cities import expect
+from lab.install.page_reader import mount_disk
 from lab.story import story_world
 from lab.story.story_chapters import Chapters
 from lab.story.story_cold import make_cold
 from lab.story.story_failover import end_old_machines, protected
-from lab.story.story_guests import LAG
+from lab.story.story_guests import LAG, PATIENCE
 from lab.story.story_world import SITES
 
 *ROOMS, FAR = SITES
+LEFT_MIB = 150
 
 
 class Rooms(Chapters):
@@ -55,7 +57,7 @@ class Rooms(Chapters):
         for path in (path for guest in self.guests for path in guest.paths()):
             shown = self.hosts[0].json(f"file show {path}")
             expect(sorted(shown["sites"]) == sorted(ROOMS * 2), f"{path} is not twice in each room: {shown}")
-            self.wait(f"four servers to report blocks of {path}", lambda: sum(map(bool, self.blocks_of(path).values())) == 4)
+            self.wait(f"four servers to report blocks of {path}", lambda: sum(map(bool, self.blocks_of(path).values())) >= 4)
 
     def switch_to_four(self):
         """One guest lies in the trash meanwhile."""
@@ -131,6 +133,37 @@ class Rooms(Chapters):
         self.night()
         self.chapter_ends("new-room")
 
+    def return_too_full(self):
+        """The second room's disks become small, and an import brings more than they can hold while they are off. With the disks
+        that status asks for, that room alone has every byte."""
+        first, small = self.hosts[0], self.named("st5 st6")
+        mib = LEFT_MIB + max((server["total"] - server["free"]) >> 20 for server in self.status()["servers"]
+                             if server["id"] in map(self.first_core, small))
+        for host in small:
+            self.configure(host, "core", f"capacity = {mib}MiB")
+            self.restart(host, "core")
+            self.healthy()
+        with self.trouble():
+            starts = [self.stop_for_a_while(host, "core", "KILL") for host in small]
+            self.all_go_on()
+            first.run(f"head -c {mib}M /dev/urandom | dd of=/datastore/import bs=1M conv=fsync status=none", seconds=PATIENCE)
+            wanted = first.run("md5sum </datastore/import")
+            for start in starts:
+                start()
+            self.wait("status to ask for disks", lambda: 2 == sum(
+                check["code"] == "core-full" and "distcloud disk add" in check["remedy"] for check in self.status().get("checks", ())))
+            self.type(first, "distcloud status", (1,))
+            self.all_go_on()
+            for host in small:
+                mount_disk(host, "/srv/large", "4G")
+                self.type(host, "distcloud disk add --yes /srv/large")
+            self.has_four_copies()
+            starts = [self.stop_for_a_while(host, "core", "KILL") for host in self.named("st1 st3")]
+            expect(small[0].run("md5sum </datastore/import", seconds=PATIENCE) == wanted, "the room has other bytes of the import")
+            for start in starts:
+                start()
+        self.chapter_ends("too-full")
+
 
 def test(sites):
     story = Rooms(sites)
@@ -140,6 +173,7 @@ def test(sites):
     story.lose_one_disk()
     story.cut_the_link()
     story.lose_a_room()
+    story.return_too_full()
     story.end("four-copies")
 
 

@@ -116,10 +116,14 @@ class World:
         if name == "access":
             host.run("distcloud-access --reload $(cat /run/distcloud/access.pid)", seconds=PATIENCE)
             return
+        self.stop_for_a_while(host, name, how)()
+
+    def stop_for_a_while(self, host, name, how="TERM"):
+        """Returns what starts that core or hint server again."""
         owner = host.run(f"stat -c '--reuid %u --regid %g' /proc/$(cat /run/distcloud/{name}.pid)").strip()
         host.stop(name, how)
         start = START.format(name).replace(name, name.rstrip("0123456789"), 1)     # the program of core2 is that of core
-        host.run(f"setsid setpriv {owner} --clear-groups {start}")
+        return lambda: host.run(f"setsid setpriv {owner} --clear-groups {start}")
 
     def status(self):
         return self.hosts[0].json("status")
