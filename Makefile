@@ -138,8 +138,14 @@ SOAK_NOTES ?= $(CACHE)/distcloud-soak/notes
 soak-once: build
 	@.ci/install-packages --soak
 	@$(SUDO) env PVE_SOURCES="$$(echo $(PVE_SOURCES))" tests/soak --once "$(SOAK_NOTES)" $(BUILD)/bin $(BUILD)/soak \
-		$(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TURN),--turn $(TURN)) $(if $(AGAIN),--again) \
+		$(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TURN),--turn $(TURN)) $(if $(AGAIN),--again) $(if $(RELEASE),--release) \
 		$(foreach pattern,$(or $(AGAIN),$(PART)),'$(pattern)')
+
+# The test of a release: the parts of tests/lab/release.py, with notes of their own for each version. AGAIN is as above.
+.PHONY: release-test
+release-test: suite
+	@$(MAKE) --no-print-directory soak-once RELEASE=yes AT_ONCE=$(or $(AT_ONCE),3) \
+		SOAK_NOTES="$(CACHE)/distcloud-release-$$($(BUILD)/bin/distcloud --version | cut -d ' ' -f 2)/notes"
 
 # Small faults in the servers' own code, one at a time, and which test notices them first: those of
 # tests/mutants/chosen.txt and COUNT others. DIRECTORY keeps the results and a tree of its own.

@@ -90,6 +90,7 @@ def soak(name, what, *, words="", env="", needs="", alone=False):
     return Test(name, "soak", "{bin} {dir} " + words, env, f"{CLUSTER_NEEDS} {needs}", directory=name, what=what, alone=alone)
 
 
-def soak_program(name, what, command):
+def soak_program(name, what, command, *, alone=False):
     """Large pages save the simulator a fifth of its time."""
-    return Test(name, "soak", command, env="GLIBC_TUNABLES=glibc.malloc.hugetlb=1", computes=True, directory=name, what=what)
+    return Test(name, "soak", command, env="" if alone else "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", computes=not alone,
+                directory=name, what=what, alone=alone)
