@@ -52,6 +52,8 @@ def package(lab):
     unused = Node(lab.cluster, "north", "north1", lab.east1.site)
     unused.run(f"{unused.tree}/DEBIAN/prerm", "remove")
     unused.end()
+    said = lab.east1.run("perl", "-T", "-e", "use PVE::Storage")
+    expect(not said, f"each command of Proxmox VE would say: {said}")
     expect(lab.east1.command("--help").startswith("usage:"), "no help")
     for why, *arguments in (("the commands are",), ("takes DIRECTORY VMID", "move", "/"), ("unknown option", "guests", "--x"),
                             ("--storage names", "move", "/", 100), ("from 100", "move", "/", "1;", "--storage", "dc"),

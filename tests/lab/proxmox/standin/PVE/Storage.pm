@@ -9,8 +9,10 @@ use PVE::Storage::Custom::DistcloudPlugin;
 use PVE::Storage::DirPlugin;
 
 sub APIVER () {
-    return 15;
+    return 17;
 }
+
+warn "the plug-in implements an older storage API\n" if PVE::Storage::Custom::DistcloudPlugin->api() < APIVER;
 
 sub plugin ($type) {
     return { dir => 'PVE::Storage::DirPlugin', distcloud => 'PVE::Storage::Custom::DistcloudPlugin' }->{$type};

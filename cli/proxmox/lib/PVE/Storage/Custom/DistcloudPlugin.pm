@@ -25,7 +25,7 @@ use Distcloud::Proxmox::System qw(distcloud mount_of mounts names_in on_mount sp
 
 use parent qw(PVE::Storage::DirPlugin);
 
-my $API_NEWEST = 15;
+my $API_NEWEST = 17;
 
 # Seconds without an answer. A task outwaits an election, and the status daemon does not.
 my %PATIENCE = (poll => 3, query => 10, task => 30, copy => 60);
@@ -262,6 +262,11 @@ sub list_images ($class, $storeid, $scfg, $vmid = undef, $volids = undef, @) {
 }
 
 # --- disks ---
+
+# From version 17 on, the directory storage would tell vm-vol, vm-state and ct-vol apart. We treat them alike.
+sub guest_volume_vtype (@) {
+    return 'images';
+}
 
 sub _is_raw ($class, $volname) {
     my ($vtype, $format) = ($class->parse_volname($volname))[0, 6];

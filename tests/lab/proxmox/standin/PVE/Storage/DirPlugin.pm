@@ -61,17 +61,22 @@ sub status (@) {
     return (1, 1, 0, 1);
 }
 
+sub guest_volume_vtype ($class, $format, $name) {
+    return 'images' if $class->can('api') && $class->api() < 17;
+    return $name =~ /\Avm-\d+-state-/ ? 'vm-state' : 'vm-vol';
+}
+
 sub parse_volname ($class, $volname) {
     return ('backup', $1, $2, undef, undef, undef, 'raw') if $volname =~ m{\Abackup/(vzdump-\w+-(\d+)-[^/]+)\z};
     my ($basevmid, $basename, $vmid, $name, $is_base, $format) =
         $volname =~ m{\A(?:(\d+)/([^/\s]+)/)?(\d+)/((base-)?[^/\s]+[.](raw|qcow2))\z} or die "bad name $volname\n";
-    return ('images', $name, $vmid, $basename, $basevmid, $is_base, $format);
+    return ($class->guest_volume_vtype($format, $name), $name, $vmid, $basename, $basevmid, $is_base, $format);
 }
 
 sub filesystem_path ($class, $scfg, $volname, $snapshot = undef) {
     my ($kind, $name, $vmid, undef, undef, undef, $format) = $class->parse_volname($volname);
     die "a raw image has no snapshots\n" if defined($snapshot) && $format eq 'raw';
-    my $path = $class->get_subdir($scfg, $kind) . ($kind eq 'images' ? "/$vmid/$name" : "/$name");
+    my $path = $kind eq 'backup' ? $class->get_subdir($scfg, $kind) . "/$name" : $class->get_subdir($scfg, 'images') . "/$vmid/$name";
     return wantarray ? ($path, $vmid, $kind) : $path;
 }
 
