@@ -146,6 +146,16 @@ static void roll_back(struct dense *d, struct node *n)
 		d->c->hist.file[file].given_up = true;
 }
 
+/* With the writer's process goes what alone could expose such a disk. Its replica can then serve older bytes,
+ * which is a limit of P19. */
+void damage_process_ends(struct dense *d, const struct node *n)
+{
+	if (!d->disk_lies || n->kind != SERVER_ACCESS || !n->alive)
+		return;
+	for (uint32_t file = 0; file < d->c->hist.files; file++)
+		d->c->hist.file[file].given_up = true;
+}
+
 static void play_disk(struct dense *d, struct node *n, const struct step *s)
 {
 	if (core_is_damaged(n) && s->kind != STEP_LOSE_DISK)

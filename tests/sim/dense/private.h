@@ -91,6 +91,7 @@ void faults_await(struct dense *d, nsec_t limit);
 void faults_end_all(struct dense *d);
 
 bool damage_play(struct dense *d, const struct step *s);
+void damage_process_ends(struct dense *d, const struct node *n); /* before it is killed */
 void damage_note_losses(struct dense *d); /* after each step */
 void damage_note_single_copies(struct dense *d); /* at the end */
 bool damage_risks_images(const struct dense *d); /* a page of a snapshot may have no good copy */
