@@ -31,7 +31,7 @@ void pairs_add(struct pairs *p, struct met met)
 		if (!(met.features >> a & 1))
 			continue;
 		for (unsigned b = 0; b < FEATURES; b++)
-			p->features[a][b] += met.features >> b & 1;
+			p->features[a][b] += (met.features >> b & 1) != 0;
 		for (unsigned b = 0; b < FAULT_CLASSES; b++)
 			p->faults[a][b] += met.faults >> b & 1;
 	}
