@@ -5,6 +5,7 @@
 #include "access-server/volume/blocks/writer.h"
 
 #define MEASURED_OVER (500 * NSEC_MSEC)
+#define LEFT_BEHIND_AFTER (150 * NSEC_MSEC) /* some replica always answers after the quorum */
 #define TAKES_MAX (60 * NSEC_SEC)
 
 bool bulk_is_measured(const struct peer *p)
@@ -29,6 +30,13 @@ void bulk_sent(struct record *r, unsigned i)
 	r->bulk.sent_at = r->b->f->v->now;
 }
 
+bool record_left_behind(const struct record *r)
+{
+	const struct file *f = r->b->f;
+
+	return r->flushed && f->v->now > r->flushed_at + LEFT_BEHIND_AFTER && backlog_outruns(&f->blocks.backlog);
+}
+
 void bulk_acked(struct record *r, unsigned i)
 {
 	struct volume *v = r->b->f->v;
@@ -46,5 +54,5 @@ void bulk_acked(struct record *r, unsigned i)
 	p->busy += waited;
 	p->gap = bulk_gap_after(p->gap, waited);
 	p->acked_at = v->now;
-	p->outrun = r->flushed && backlog_outruns(&r->b->f->blocks.backlog);
+	p->outrun = record_left_behind(r);
 }
