@@ -22,6 +22,7 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 INDEX = "README.md"
+KEYWORDS = Path(__file__).with_name("keywords.txt")
 LUNR = "/usr/share/javascript/lunr/lunr.js"
 PAGE_LINK = re.compile(r"\[([^\]]*)\]\(([\w/-]+\.md)(#[^)]*)?\)")
 
@@ -148,9 +149,18 @@ def index_labels(index: str, path: str) -> str:
     return " ".join(labels)
 
 
+def read_keywords() -> dict[str, str]:
+    lines = [line.partition(": ") for line in KEYWORDS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
+    keywords = {f"{page}.md": words for page, _, words in lines}
+    for path in sorted(keywords.keys() - documents.keys()):
+        log.warning("%s: %s is not in the manual", KEYWORDS.name, path)
+    return keywords
+
+
 def on_post_build(config: Any) -> None:
+    keywords = read_keywords()
     index = Path(config.docs_dir, INDEX).read_text(encoding="utf-8")
-    pages = [{"path": path.removesuffix(".md"), "labels": index_labels(index, path),
+    pages = [{"path": path.removesuffix(".md"), "labels": f"{index_labels(index, path)} {keywords.get(path, '')}",
               "sections": [dataclasses.asdict(section) for section in document.sections]}
              for path, document in documents.items() if path != INDEX]
     Path(config.site_dir, "pages.js").write_text(f"const PAGES = {json.dumps(pages, indent=0)};\n")

@@ -2,7 +2,7 @@
 // A section counts for more if it has most of the words, and if they stand together as they do in the query.
 "use strict";
 
-// Words of other storage systems, and the words that the manual has for the same thing.
+// Words of other storage systems and of everyday speech, and the words that the manual has for the same thing.
 const SYNONYMS = {
   osd: "disk", drive: "disk", hdd: "spinning", nvme: "ssd", wal: "journal", db: "index",
   mon: "hint vote", monitor: "hint vote", mds: "hint catalog", tiebreaker: "witness", arbiter: "witness",
@@ -16,9 +16,27 @@ const SYNONYMS = {
   unfound: "lost", replica: "copy", ram: "memory", rm: "remove delete", ls: "list",
   dmcrypt: "luks", ec: "erasure", blacklist: "fence", auth: "authentication",
   customer: "project quota", grow: "bigger", enlarge: "bigger", running: "live", move: "migrate",
+  swap: "replace", exchange: "replace", broken: "failed", faulty: "failed", defective: "failed", died: "dead failed",
+  dead: "failed", dying: "failed", crashed: "failed lost", offline: "gone", unreachable: "gone", destroyed: "lost",
+  freeze: "hang", froze: "hang", frozen: "hang", stuck: "hang", unresponsive: "hang", sluggish: "slow",
+  faster: "fast speed", retire: "remove", evict: "remove", join: "add", new: "add", extra: "add",
+  extend: "bigger expand", increase: "bigger",
+  larger: "bigger", practise: "drill", practice: "drill", rehearse: "drill", simulate: "drill", update: "upgrade",
+  revert: "roll", undo: "roll trash", accidentally: "wrong trash", recover: "restore", corrupt: "bad scrub",
+  bitrot: "bad scrub", integrity: "scrub", verify: "check", warn: "alert", notification: "alert", slack: "webhook",
+  graph: "dashboard", gui: "dashboard", ui: "dashboard", health: "status", install: "set", location: "site",
+  office: "site", expire: "renew", ssl: "tls", cap: "limit", hourly: "schedule", daily: "schedule", nightly: "schedule",
+  weekly: "schedule", monthly: "schedule", cron: "schedule", blackout: "power", limit: "quota",
+  test: "check", measure: "check", hog: "noisy", io: "iops", config: "configuration",
 };
+// Phrases whose meaning lies in words that lunr drops, or in none of their words alone.
+const PHRASES = [
+  [/\b(at least|fewest)\b/gi, "minimum"], [/\bhard (?=drive|disk)/gi, ""], [/\bvirtual machine/gi, "vm"],
+  [/\bwho\b/gi, "audit"], [/\bevery (hour|day|night|week|month)\b/gi, "schedule"], [/\bdata cent(er|re)/gi, "datacenter"],
+  [/\bdisk space/gi, "space"],
+];
 // Words of a question that say nothing about its subject.
-const FILLERS = /\b(much|many|needs?|want|used|using|should|old|existing|permanently|another|left)\b/gi;
+const FILLERS = /\b(much|many|needs?|want|used|using|should|old|existing|permanently|another|left|per|without)\b/gi;
 const SYNONYM_WEIGHT = 0.7;
 const FIELD_WEIGHTS = {title: 2, labels: 1, heading: 2, text: 1, names: 1};
 // These pages mention nearly everything, and are seldom what an administrator looks for.
@@ -42,6 +60,7 @@ function names(text) {
   return found.map(name => `-${name}`);
 }
 
+const reworded = query => PHRASES.reduce((text, [phrase, ours]) => text.replace(phrase, ours), query);
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 const synonyms = new Map(Object.entries(SYNONYMS).map(([word, ours]) => [stem(word), terms(ours)]));
 
@@ -80,7 +99,7 @@ function adjacency(section, wanted) {
 }
 
 function search(query) {
-  const essential = terms(query.replace(FILLERS, " "));
+  const essential = terms(reworded(query).replace(FILLERS, " "));
   const wanted = essential.length > 1 ? essential : terms(query), matched = new Set(), pages = new Map();
   const known = names(query).filter(term => lookUp({term}).length);
   const byTerm = [...new Set([...wanted, ...known])].map(term => scoreTerm(term, matched));
