@@ -110,7 +110,7 @@ void scenario_limit_beside(struct cluster *c)
 	expect_near(c, load_lap(copy).rate, 6 * MIB, "the neighbour");
 	world_trace(&c->w, "limits: p99 of %" PRId64 " ns, alone %" PRId64 ", longest %" PRId64, beside.p99,
 	            alone, beside.longest);
-	if (beside.p99 > alone * 3 / 2)
+	if (beside.p99 > alone * 10 / 7)
 		world_fail(&c->w, "P11: p99 of %" PRId64 " ns beside a project at its limit, alone %" PRId64,
 		           beside.p99, alone);
 	stage_expect(c, beside.longest < 2 * alone, "P11: no commit takes twice as long");
