@@ -34,7 +34,8 @@ bool record_left_behind(const struct record *r)
 {
 	const struct file *f = r->b->f;
 
-	return r->flushed && f->v->now > r->flushed_at + LEFT_BEHIND_AFTER && backlog_outruns(&f->blocks.backlog);
+	return r->flushed && f->v->now > r->flushed_at + LEFT_BEHIND_AFTER &&
+	       backlog_outruns(&f->blocks.backlog);
 }
 
 void bulk_acked(struct record *r, unsigned i)
