@@ -79,6 +79,8 @@ static void nothing(struct client *cl UNUSED)
 {
 }
 
+static void overwrite_lost_pages(struct dense *d, struct client *cl, uint32_t file);
+
 /* With a new handle for each attempt, since a write to a lost page may have failed the old one. */
 static void use(struct dense *d, struct client *cl, const struct step *s)
 {
@@ -89,6 +91,8 @@ static void use(struct dense *d, struct client *cl, const struct step *s)
 		stage_wait(d->c, MIN(n * n * NSEC_SEC / 4, PATIENCE));
 		if (n > 1 && d->beyond)
 			apply_remedies(d);
+		if (n > 1 && s->kind == STEP_READ && d->settings->local && d->accepted)
+			overwrite_lost_pages(d, cl, file); /* the discarded intent log may have had that */
 		client_open(cl, file, nothing);
 		node_after(cl->n);
 		if ((rc = finish(d, cl)) < 0)
@@ -108,7 +112,7 @@ static void use(struct dense *d, struct client *cl, const struct step *s)
 	stage_stop_if_failed(d->c);
 }
 
-static void mend_file(struct dense *d, struct client *cl, uint32_t file)
+static void overwrite_lost_pages(struct dense *d, struct client *cl, uint32_t file)
 {
 	const uint32_t units = hist_file_units(&d->c->hist, file);
 	const uint32_t page_units = PAGE_BYTES / d->c->hist.file[file].unit_bytes;
@@ -116,6 +120,13 @@ static void mend_file(struct dense *d, struct client *cl, uint32_t file)
 	for (uint32_t page = 0; page < units / page_units; page++)
 		if (d->page[file][page].lost)
 			use(d, cl, &(struct step){STEP_WRITE_SYNC, {0, file, page * page_units, page_units}});
+}
+
+static void mend_file(struct dense *d, struct client *cl, uint32_t file)
+{
+	const uint32_t units = hist_file_units(&d->c->hist, file);
+
+	overwrite_lost_pages(d, cl, file);
 	for (unsigned n = 0; n < REMEDIES_MAX && (d->beyond || d->accepted); n++) {
 		use(d, cl, &(struct step){STEP_READ, {0, file, 0, units}});
 		if (!d->beyond || !damage_blocks_recovery(d, file))
