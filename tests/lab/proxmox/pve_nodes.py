@@ -23,7 +23,7 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 VERSION = int(os.environ.get("PVE_VERSION", 9))
 IS_REAL = "PVE_VERSION" in os.environ
 # What the real storage layer loads, and a directory storage never calls.
-UNUSED = ("APIClient::LWP", "DataCenterConfig", "RADOS", "RPCEnvironment", "SSHInfo", "Systemd")
+UNUSED = ("APIClient::LWP", "DataCenterConfig", "RADOS", "SSHInfo", "Systemd")
 TAKE_SNAPSHOTS = ("volume_snapshot", "volume_rollback_is_possible", "volume_snapshot_rollback", "vdisk_clone")
 
 ENTER = """set -e
@@ -55,6 +55,8 @@ def install(cluster, tree):
         shutil.copytree(layer, perl, dirs_exist_ok=True)
     for module in UNUSED if IS_REAL else ():
         write(f"{perl}/{module.replace('::', '/')}.pm", f"package PVE::{module};\n1;\n")
+    if IS_REAL:
+        write(f"{perl}/RPCEnvironment.pm", "package PVE::RPCEnvironment;\nuse parent 'PVE::RESTEnvironment';\n1;\n")
     os.symlink("/bin/true", f"{tree}/usr/sbin/udevadm")     # the real layer waits for udev whenever a device has changed
     for name in "qm", "pct":
         shutil.copy(f"{HERE}/qm.pl", f"{tree}/usr/sbin/{name}")

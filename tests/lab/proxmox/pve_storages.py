@@ -186,8 +186,9 @@ def advice(lab):
     expect((said := advised("qmstart:151")) == [f"qm set 151 --scsi0 {volids[0]},iothread=1,size=4M,aio=threads",
                                                 f"qm set 151 --virtio1 {volids[1]},size=4M,aio=threads"], f"the log has {said}")
     expect(not advised("vzdump:151") and not advised("qmstart:152"), "another task has advice")
-    node("update", {"storage": "one", "distcloud-nbd": 1})
-    expect(not advised("qmstart:151"), "a disk that uses NBD has advice")
+    if VERSION >= 9:
+        node("update", {"storage": "one", "distcloud-nbd": 1})
+        expect(not advised("qmstart:151"), "a disk that uses NBD has advice")
     node.end()
 
 
