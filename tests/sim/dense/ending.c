@@ -106,6 +106,8 @@ static void use(struct dense *d, struct client *cl, const struct step *s)
 		node_after(cl->n);
 		(void)finish(d, cl);
 	}
+	if (rc == -EIO && d->beyond && d->spoiled && damage_left_nothing(d, d->c->hist.file[file].ino))
+		give_up_file(d, file); /* a block with a bad page waits for a loss that cannot be accepted */
 	if (rc < 0)
 		world_fail(&d->c->w, "liveness: unit %u of file %u cannot be %s: %d", s->arg[2], file,
 		           s->kind == STEP_READ ? "read" : "written", rc);
