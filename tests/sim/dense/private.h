@@ -50,19 +50,21 @@ struct dense {
 	bool accepted;  /* the operator has accepted a loss */
 	bool target_lost; /* a lost disk may have been the target of a move that was just ending */
 	bool moves;     /* a replica may move to another site at any time */
+	unsigned sites_left; /* by those moves, a bit for each */
+	bool left_absent; /* one of their servers was away, so its good copy of a page may have gone unread */
 	bool log_spoiled;
 	uint64_t attributes_spoiled; /* servers, a bit for each index */
 	struct spoiled_page {
 		uint64_t servers;
 		bool lost; /* at some time no current replica had it */
 	} page[DENSE_FILES_MAX][VIEW_DATA_BLOCKS * BLOCK_PAGES];
-	bool spoiled;         /* any of these */
+	bool spoiled; /* any of these */
 	struct checkpoint {
 		uint32_t life;
 		uint64_t journal;
 		bool done;
-	} checkpoint[NODES_MAX];            /* the last one that a step has begun */
-	uint64_t image_journal[NODES_MAX];  /* the position of the image that is kept of a disk */
+	} checkpoint[NODES_MAX]; /* the last one that a step has begun */
+	uint64_t image_journal[NODES_MAX]; /* the position of the image that is kept of a disk */
 
 	bool keeps_garbage; /* snapshots were given up, and not deleted */
 
@@ -75,8 +77,8 @@ struct dense {
 
 void dense_play(struct dense *d, struct step s);
 struct node *dense_server(const struct dense *d, uint32_t id, enum server_kind kind); /* or NULL */
-bool dense_is_awake(const struct node *n);        /* n may be NULL */
-struct node *dense_leader(const struct dense *d);                                    /* NULL: none is awake */
+bool dense_is_awake(const struct node *n); /* n may be NULL */
+struct node *dense_leader(const struct dense *d); /* NULL: none is awake */
 const struct view_file *dense_file(const struct dense *d, uint32_t file); /* NULL: it has no place */
 
 /* --- those who play the steps. False: the step is of another kind. --- */
