@@ -161,6 +161,15 @@ static void give_up_images(struct dense *d)
 	d->keeps_garbage = true;
 }
 
+static unsigned disks_replaced(struct cluster *c)
+{
+	unsigned count = 0;
+
+	FOR_EACH_NODE(c, n, SERVER_CORE)
+		count += n->replaced;
+	return count;
+}
+
 static void mend(struct dense *d)
 {
 	struct cluster *c = d->c;
@@ -168,8 +177,9 @@ static void mend(struct dense *d)
 
 	if (!d->beyond && !d->accepted && !d->spoiled && !d->attributes_spoiled && !is_given_up(&c->hist))
 		return;
-	/* Until the leader has heard of a lost disk, a drain may still leave a file on that one alone. */
-	if (c->shape.small && d->disk_lost)
+	/* Until the leader has heard of a lost disk, a drain may still leave a file on that one alone. And a
+	 * writer that returns may yet expose a disk that has gone back, beside another lost one. */
+	if ((c->shape.small && d->disk_lost) || (d->disk_lies && disks_replaced(c) > 1))
 		stage_wait(c, 3 * c->shape.session_timeout);
 	damage_note_single_copies(d);
 	give_up_images(d);
