@@ -270,6 +270,7 @@ struct fit {
 	uint64_t wrong;   /* blocks whose newest version would not win */
 	uint64_t doubted; /* those in which it would lose to a close that may not be meant for them */
 	bool waits;
+	bool careful;     /* it waits for an absent server, which may have what those that count lack */
 	uint64_t weight;  /* replicas that have it count twice, absent ones once */
 	uint64_t lacking; /* all that are not known to have it */
 };
@@ -278,6 +279,7 @@ struct search {
 	const struct file_evidence *e;
 	const struct inventory_block *newest;
 	size_t blocks;
+	bool damage; /* some listed block does not tell its version, which may have been the newest */
 	struct inferred_layout layout; /* the best one so far, */
 	struct fit best;               /* ... and its fit */
 	uint16_t pool[SITES_MAX]; /* the sites that have something of the file */
@@ -327,6 +329,7 @@ static struct fit measure(const struct search *s, const struct inferred_layout *
 {
 	struct inferred_layout listed = *l;
 	struct fit fit = {0};
+	struct standing standing;
 	struct block_view v;
 
 	for (const struct inventory_block *b = s->newest; b < s->newest + s->blocks; b++) {
@@ -341,7 +344,9 @@ static struct fit measure(const struct search *s, const struct inferred_layout *
 		fit.weight += 2 * slots_count(v.holding) + slots_count(v.absent);
 		fit.lacking += slots_count(slots_used(l->site) & ~v.holding);
 	}
-	fit.waits = !infer_standing(s->e, &listed).decides;
+	standing = infer_standing(s->e, &listed);
+	fit.waits = !standing.decides;
+	fit.careful = fit.waits && standing.absent && (fit.wrong || s->damage);
 	return fit;
 }
 
@@ -351,6 +356,8 @@ static bool is_better(struct fit a, struct fit b)
 		return a.wrong < b.wrong;
 	if (a.doubted != b.doubted)
 		return a.doubted < b.doubted;
+	if (a.careful != b.careful)
+		return a.careful;
 	return a.waits != b.waits ? b.waits : a.weight > b.weight;
 }
 
@@ -450,11 +457,20 @@ static uint64_t oldest_map(const struct file_evidence *e)
 	return oldest;
 }
 
+static bool lists_damage(const struct file_evidence *e)
+{
+	for (const struct disk_listing *h = e->listing; h < e->listing + e->listings; h++)
+		for (size_t i = 0; i < h->blocks; i++)
+			if (h->block[i].damaged)
+				return true;
+	return false;
+}
+
 bool infer_layout(const struct file_evidence *e, const struct inventory_block *newest, size_t blocks,
                   struct inferred_layout *out)
 {
 	const uint64_t oldest = oldest_map(e);
-	struct search s = {.e = e, .newest = newest, .blocks = blocks};
+	struct search s = {.e = e, .newest = newest, .blocks = blocks, .damage = lists_damage(e)};
 
 	CHECK(e->maps > 0 && oldest <= e->map[e->maps - 1]->version && (e->known || !e->unchanged));
 	for (const struct disk_listing *h = e->listing; h < e->listing + e->listings; h++)

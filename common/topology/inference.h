@@ -7,7 +7,8 @@
  *   a later version only on a server that has the block's place by the map that this server knows.
  * - Of the layouts that the file may have had, the one is taken in which a recovery finds the newest version of
  *   the most blocks. It need not be the one that the lost catalog had.
- * - The result says nothing of absent servers, which may have newer data. The caller has to judge that.
+ * - If a newest version may be on no server that counts, a layout is preferred in which a recovery waits for an
+ *   absent server. Otherwise the result says nothing of those, and the caller has to judge that.
  * - The lists come from disks and peers. Their blocks have to ascend, which the caller validates. No other
  *   content of them, and no recorded site, makes a CHECK() fail. */
 #pragma once

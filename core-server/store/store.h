@@ -118,7 +118,9 @@ struct store_pins {
 	struct span list;          /* as pins_valid() wants it */
 };
 
-/* Every replica of the file has all writes up to `version`, as the holder said of the placement `map`. */
+/* Every replica of the file has all writes up to `version`, as the holder said of the placement `map`. What was
+ * said before the last start has no valid map: the disk may have forgotten later writes, which the other
+ * replicas were told that all have (trap A8). */
 struct store_all {
 	struct version version;    /* VERSION_NONE: nobody said so */
 	uint64_t map;

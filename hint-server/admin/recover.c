@@ -52,7 +52,7 @@ static const char *refusal(const unsigned n[CONDITIONS], bool two)
 		       "background, once they are in reach";
 	if (n[LEFT_WHOLE] == 0)
 		return "none of its replicas is whole and in reach: nothing could be recovered now; start the "
-		       "core servers that have it";
+		       "core servers that have it, or use distcloud rescue if their disks are new";
 	if (n[LEFT_EMPTY] == 0)
 		return "what is left of it needs a second place: start the core servers of another replica "
 		       "first, on a new disk if theirs is lost";

@@ -40,4 +40,5 @@ enum store_bug {
 	STORE_BUG_DAMAGE_UNMARKED,    /* a bad superblock does not mark the index */
 	STORE_BUG_BLOCKS_UNSUMMED,    /* the range sums leave the block records out */
 	STORE_BUG_TABLES_UNCHECKED,   /* a page table is not compared with its block's record */
+	STORE_BUG_SETTLED_OUTLIVES,   /* A8: what all replicas were said to have still counts after a restart */
 };

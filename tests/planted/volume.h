@@ -275,4 +275,6 @@ enum leaseless_bug {
 	VOLUME_BUG_RELAY_NEVER_LATE, /* Y3: a route stays open however slow it is */
 	VOLUME_BUG_REPAIRS_FROM_AFAR, /* Y4: a repair reads the replica that is nearest to the file's holder */
 	VOLUME_BUG_FAR_SOURCE_AWAITED, /* P6: ... or waits for another source that has died */
+	VOLUME_BUG_FILL_LEAVES_UNREAD, /* P7: a move leaves blocks to the repair that the leaver has missed */
+	VOLUME_BUG_DOUBTED_TOLD, /* A8: a server that may have gone back is told what all replicas have */
 };

@@ -14,6 +14,10 @@
  * as one of the three must be whole for the same reason: if its disk is new, it is proven and repaired
  * first.
  *
+ * A block that the leaving replica has missed was perhaps completed on the others without it, and with a lost
+ * page of which it has the last good copy. So such blocks are left for later only after a pass that has copied
+ * them without a failure.
+ *
  * A recall ends this, and so does a target without space for moves (credits.c). Whoever begins again finds
  * what was copied. */
 #include "access-server/volume/recovery/copy.h"
@@ -42,6 +46,7 @@ struct fill {
 	struct target *target;
 	unsigned targets, at;     /* `at` is the one that is being filled */
 	unsigned pass, failures;
+	unsigned failures_before; /* the latest pass of copies */
 	enum setback_cause cause; /* of the latest failure that has a known one */
 	bool strays;              /* the target has blocks that belong there neither now nor after the move */
 	nsec_t progress_at;       /* when a target began, or a copy last succeeded */
@@ -395,12 +400,25 @@ static bool leaves_to_repair(struct fill *fill, unsigned absent)
 	return absent == 0 || space_move_defer(v, target(fill)->id, absent * file_block_bytes(fill->f));
 }
 
+/* It has no stale bit yet while a record still waits for it. */
+static bool leaver_lags(struct fill *fill, uint64_t no, unsigned leaves)
+{
+	const struct block *b = block_find(fill->f, no);
+	server_id_t now[SLOTS];
+
+	if (!file_place(fill->f, no, now) || !now[leaves])
+		return false;
+	return stale_mask(fill->f, no, now) >> leaves & 1 ||
+	       (b && b->records && version_cmp(b->durable[leaves], b->records->version) < 0);
+}
+
 static void compare(struct server_resync *s)
 {
 	struct fill *fill = fill_of(s);
-	unsigned old = 0, absent = 0, leaves;
+	const bool copied_all = fill->pass > 0 && fill->failures == fill->failures_before;
+	unsigned old = 0, absent = 0, leaves = 0;
 	struct resync_block b;
-	bool lags = false;
+	bool lags = false, unread = false;
 
 	fill->strays = false;
 	while (server_resync_next(s, &b)) {
@@ -416,16 +434,18 @@ static void compare(struct server_resync *s)
 		server_resync_differs(s, b.no);
 		old += b.here.epoch < fill->f->lease.epoch;
 		absent += version_eq(b.there, VERSION_NONE);
+		unread = unread || (!copied_all && leaver_lags(fill, b.no, leaves));
 	}
 	if (lags) {
 		resync_schedule(fill->f, NSEC_SEC);
 		fill_stop(fill->f);
 		return;
 	}
-	if (old == 0 && leaves_to_repair(fill, absent)) {
+	if (old == 0 && !unread && leaves_to_repair(fill, absent)) {
 		close_target(fill);
 		return;
 	}
+	fill->failures_before = fill->failures;
 	server_resync_copy(s);
 	copy_more(fill);
 }

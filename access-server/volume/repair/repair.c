@@ -549,7 +549,8 @@ static bool waits_for_lost_block(struct file *f)
 	if (f->lease.phase != PHASE_SETTLE || !f->blocks.disk_lost || f->recovery.partial ||
 	    f->v->now < f->lease.settle_since + MOVE_AFTER)
 		return false;
-	return lag_lacks_replica(f);
+	return lag_lacks_replica(f) ||
+	       (f->blocks.unflushed && block_stale(f, f->blocks.unflushed->b) == SLOTS_ALL);
 }
 
 static bool gives_up(struct repair *r)

@@ -20,7 +20,8 @@
  *   T                      retained pages of all files
  *   Y                      a generation that the data disk has had (generation.c); from level 30 on
  *   M                      how far the blocks have got their tables' checksums: file, block, pages, u8 done
- *   N file                 epoch, n, map: what all replicas have (store_req.all)
+ *   N file                 epoch, n, map: what all replicas have (store_req.all). The map is masked with the
+ *                          start counter, so that it matches no placement after a restart
  *   D file                 the file is deleted; some of its other records are still to be removed
  *   G group                bit per file that was deleted here, for DELETED_GROUP ids in a row; from level 27 on
  *   A chunk                bit per page of the data files, counted in a row, that L and R records refer to
@@ -227,7 +228,13 @@ int format_put_file(struct kv *kv, file_id_t id, const struct store_file *f)
 	return rc;
 }
 
-int format_get_all(struct kv *kv, file_id_t id, struct store_all *out)
+/* The odd factor keeps different starts apart, and spreads them over all bits. */
+static uint64_t map_masked(uint64_t map, uint64_t start)
+{
+	return map ^ start * 0x9e3779b97f4a7c15ull;
+}
+
+int format_get_all(struct kv *kv, file_id_t id, uint64_t start, struct store_all *out)
 {
 	struct key k = make_key('N', id, 0, 0);
 	struct cursor c;
@@ -236,18 +243,18 @@ int format_get_all(struct kv *kv, file_id_t id, struct store_all *out)
 	if (rc < 0)
 		return rc;
 	out->version = cursor_ver(&c);
-	out->map = cursor_u64(&c);
+	out->map = map_masked(cursor_u64(&c), start);
 	return cursor_done(&c) ? 0 : ERR_CORRUPT;
 }
 
-int format_put_all(struct kv *kv, file_id_t id, const struct store_all *all)
+int format_put_all(struct kv *kv, file_id_t id, uint64_t start, const struct store_all *all)
 {
 	struct key k = make_key('N', id, 0, 0);
 	uint8_t v[32];
 
 	put_u64le(v, all->version.epoch);
 	put_u64le(v + 8, all->version.n);
-	put_u64le(v + 16, all->map);
+	put_u64le(v + 16, map_masked(all->map, start));
 	return put_value(kv, &k, v, 24);
 }
 

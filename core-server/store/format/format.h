@@ -19,9 +19,9 @@ MUST_CHECK int format_get_super(struct kv *kv, struct superblock *out);
 MUST_CHECK int format_put_super(struct kv *kv, const struct superblock *sb);
 MUST_CHECK int format_get_file(struct kv *kv, file_id_t id, struct store_file *out);
 MUST_CHECK int format_put_file(struct kv *kv, file_id_t id, const struct store_file *f);
-/* What all replicas have of the file; -ENOENT. */
-MUST_CHECK int format_get_all(struct kv *kv, file_id_t id, struct store_all *out);
-MUST_CHECK int format_put_all(struct kv *kv, file_id_t id, const struct store_all *all);
+/* What all replicas have of the file; -ENOENT. With another start counter its map is no valid one. */
+MUST_CHECK int format_get_all(struct kv *kv, file_id_t id, uint64_t start, struct store_all *out);
+MUST_CHECK int format_put_all(struct kv *kv, file_id_t id, uint64_t start, const struct store_all *all);
 MUST_CHECK int format_del_all(struct kv *kv, file_id_t id);
 /* That the file is deleted: 0, -ENOENT. */
 MUST_CHECK int format_get_dead(struct kv *kv, file_id_t id);

@@ -533,13 +533,18 @@ bool store_get_file(struct store *s, file_id_t file, struct store_file *out)
 	return f->exists;
 }
 
+uint64_t index_start_counter(const struct store *s)
+{
+	return s->start + store_uncounted(s);
+}
+
 struct store_all store_get_all(struct store *s, file_id_t file)
 {
 	struct file *f;
 
 	index_trim(s);
 	f = index_file(s, file);
-	if (!f->all_loaded && (f->kv_dead || format_get_all(s->kv, file, &f->all) < 0))
+	if (!f->all_loaded && (f->kv_dead || format_get_all(s->kv, file, index_start_counter(s), &f->all) < 0))
 		f->all = (struct store_all){0};
 	f->all_loaded = true;
 	return f->all;

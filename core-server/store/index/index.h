@@ -201,6 +201,7 @@ void index_dirty(struct store *s, struct blk *b, unsigned leaf);
 void index_dirty_head(struct store *s, struct blk *b);
 void index_dirty_file(struct store *s, struct file *f);
 void index_trim(struct store *s);
+uint64_t index_start_counter(const struct store *s); /* of this process, also before that is durable */
 void index_free(struct store *s);
 void index_drop_leaf(struct store *s, struct blk *b, unsigned i);
 void index_free_overlay(struct store *s, struct leaf *l);

@@ -340,7 +340,7 @@ static int put_file(struct store *s, struct file *f)
 	f->in_kv = true;
 	index_fresh_del(s->index.fresh_files, &s->index.fresh_n, f->id);
 	if (f->all.version.epoch)
-		rc = format_put_all(s->kv, f->id, &f->all);
+		rc = format_put_all(s->kv, f->id, index_start_counter(s), &f->all);
 	if (rc == 0 && f->pins_new)
 		rc = format_put_pins(s->kv, f->id, &f->pins);
 	f->pins_new = false;

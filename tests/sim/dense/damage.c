@@ -146,16 +146,6 @@ static void roll_back(struct dense *d, struct node *n)
 		d->c->hist.file[file].given_up = true;
 }
 
-/* With the writer's process goes what alone could expose such a disk. Its replica can then serve older bytes,
- * which is a limit of P19. */
-void damage_process_ends(struct dense *d, const struct node *n)
-{
-	if (!d->disk_lies || n->kind != SERVER_ACCESS || !n->alive)
-		return;
-	for (uint32_t file = 0; file < d->c->hist.files; file++)
-		d->c->hist.file[file].given_up = true;
-}
-
 static void play_disk(struct dense *d, struct node *n, const struct step *s)
 {
 	if (core_is_damaged(n) && s->kind != STEP_LOSE_DISK)
@@ -256,8 +246,7 @@ static bool is_uncertain(const struct dense *d)
 
 static bool is_at_risk(const struct dense *d, uint64_t spoiled)
 {
-	return spoiled && (spoiled & (spoiled - 1) || d->disk_lost || d->left_absent || d->c->shape.small ||
-	                   is_uncertain(d));
+	return spoiled && (spoiled & (spoiled - 1) || d->disk_lost || d->c->shape.small || is_uncertain(d));
 }
 
 /* A bad page can make a recovery drop a version, and with it the good copy of another page. */
@@ -274,9 +263,6 @@ void damage_note_losses(struct dense *d)
 {
 	struct history *h = &d->c->hist;
 
-	FOR_EACH_NODE(d->c, n, SERVER_CORE)
-		d->left_absent |= d->sites_left >> n->site & 1 && !n->later &&
-		                  (!n->serving || !session_valid(n->session));
 	for (uint32_t file = 0; file < h->files && d->spoiled; file++) {
 		for (uint32_t page = 0; page < hist_file_blocks(h) * BLOCK_PAGES; page++) {
 			const uint64_t spoiled = d->page[hist_family(h, file)][page].servers;

@@ -25,6 +25,7 @@
 	X(LOSE_DISK, lose_disk, 40) \
 	X(ROLL_BACK, roll_back, 10) \
 	X(ROT, rot, 22) \
+	X(ROT_NEWEST, rot_newest, 10) \
 	X(IMAGES, use_images, 25) \
 	X(REMEDY, give_up, 12) \
 	X(UPGRADE, upgrade, 100) \

@@ -81,6 +81,14 @@ static void nothing(struct client *cl UNUSED)
 
 static void overwrite_lost_pages(struct dense *d, struct client *cl, uint32_t file);
 
+static bool has_lost_page(const struct dense *d, uint32_t file)
+{
+	for (uint32_t page = 0; page < ARRAY_LEN(d->page[file]); page++)
+		if (d->page[file][page].lost)
+			return true;
+	return false;
+}
+
 /* With a new handle for each attempt, since a write to a lost page may have failed the old one. */
 static void use(struct dense *d, struct client *cl, const struct step *s)
 {
@@ -106,7 +114,8 @@ static void use(struct dense *d, struct client *cl, const struct step *s)
 		node_after(cl->n);
 		(void)finish(d, cl);
 	}
-	if (rc == -EIO && d->beyond && d->spoiled && damage_left_nothing(d, d->c->hist.file[file].ino))
+	if (rc == -EIO && d->beyond && has_lost_page(d, file) &&
+	    damage_left_nothing(d, d->c->hist.file[file].ino))
 		give_up_file(d, file); /* a block with a bad page waits for a loss that cannot be accepted */
 	if (rc < 0)
 		world_fail(&d->c->w, "liveness: unit %u of file %u cannot be %s: %d", s->arg[2], file,

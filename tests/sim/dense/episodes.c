@@ -438,30 +438,72 @@ static void lose_disk(void)
 		EMIT(START, n->id);
 }
 
-/* The catalog does not hear how far the disk has got, and the next writer or reader is beside it. */
+/* Such a write does not show what a disk has forgotten of the focus. */
+static void write_elsewhere(void)
+{
+	const uint32_t blocks = hist_file_blocks(&drawing.d->c->hist);
+
+	for (unsigned k = 1 + draw(2); k > 0; k--)
+		operate(STEP_WRITE_SYNC, 0, (drawing.focus + 1 + draw(blocks - 1)) % blocks);
+	EMIT(AWAIT_PROGRAMS, 300);
+	EMIT(WAIT, 2 * drawing.d->settings->distance_ms);
+}
+
+/* The catalog does not hear how far the disk has got, and the next writer or reader is beside it. The writer,
+ * who alone knows, may end in the same power cut, or soon afterwards. */
 static void roll_back_unnoticed(const struct node *n)
 {
 	static const uint8_t registered = MSG_TYPE_op_machine;
+	const struct node *writer = drawing.host;
+	enum { LIVES, ENDS_WITH_IT, ENDS_LATER, FATES };
+	const unsigned fate = draw(FATES);
 
 	EMIT(DROP, n->id, MSG_TYPE_heartbeat);
-	EMIT(DROP, drawing.host->id, MSG_TYPE_op_releases);
-	END(2, PASS, drawing.host->id);
+	EMIT(DROP, writer->id, MSG_TYPE_op_releases);
+	END(2, PASS, writer->id);
 	operate(STEP_WRITE_SYNC, 0, drawing.focus);
 	EMIT(AWAIT_PROGRAMS, 300);
-	EMIT(WAIT, 50);
+	EMIT(WAIT, 50 + drawing.d->settings->distance_ms);
+	if (!one_in(4))
+		write_elsewhere();
 	EMIT(ROLL_BACK, n->id);
+	if (fate == ENDS_WITH_IT)
+		EMIT(POWER_CUT, writer->id);
 	EMIT(PASS, n->id);
 	EMIT(START, n->id);
 	draw_await(&registered, 1, 3000);
-	if (one_in(2)) { /* no write to that block shows what the disk has forgotten */
-		operate(STEP_WRITE_SYNC, 0, draw(hist_file_blocks(&drawing.d->c->hist)));
-		EMIT(AWAIT_PROGRAMS, 3000);
-		drawing.host = stage_access(drawing.d->c, n->site);
-		operate(STEP_READ, 0, drawing.focus);
+	if (fate == LIVES && one_in(2)) {
+		drawing.host = one_in(2) ? stage_access(drawing.d->c, n->site) : drawing.host;
+		operate(STEP_WRITE_SYNC, 0, drawing.focus);
 		return;
 	}
-	drawing.host = one_in(2) ? stage_access(drawing.d->c, n->site) : drawing.host;
-	operate(STEP_WRITE_SYNC, 0, drawing.focus);
+	if (fate != ENDS_WITH_IT)
+		write_elsewhere();
+	if (fate == ENDS_LATER)
+		EMIT(KILL, writer->id);
+	EMIT(START, writer->id);
+	drawing.host = stage_access(drawing.d->c, n->site);
+	operate(STEP_READ, 0, drawing.focus);
+	if (fate != LIVES)
+		EMIT(AWAIT_PROGRAMS, 3000);
+}
+
+/* Every server is told what all replicas have, so a recovery leaves that out. This one has it on its disk. */
+static void settle_file(const struct node *n)
+{
+	const uint32_t blocks = hist_file_blocks(&drawing.d->c->hist);
+	const uint32_t block_units = BLOCK_PAGES * PAGE_BYTES / drawing.d->c->hist.file[0].unit_bytes;
+
+	if (!drawing.host->alive)
+		change_host();
+	for (uint32_t b = blocks; b > 0; b--) {
+		EMIT(WRITE_SYNC, drawing.host->id, 0, (b - 1) * block_units, 1);
+		if (b % 4 == 1)
+			EMIT(AWAIT_PROGRAMS, 3000);
+	}
+	EMIT(WAIT, 100);
+	EMIT(CHECKPOINT, n->id);
+	EMIT(WAIT, 20);
 }
 
 static void roll_back(void)
@@ -469,6 +511,8 @@ static void roll_back(void)
 	const struct node *n = draw_core();
 	const bool unnoticed = drawing.d->settings->beyond && one_in(2);
 
+	if (unnoticed && !one_in(3))
+		settle_file(n);
 	if (!n->image || unnoticed || one_in(4))
 		EMIT(KEEP_IMAGE, n->id);
 	if (unnoticed) {
@@ -514,7 +558,9 @@ static void rot(void)
 {
 	const unsigned what = draw(8), page = drawing.focus * BLOCK_PAGES + draw(3);
 	struct node *replica[SLOTS];
-	const unsigned n = 1 + draw(replicas_of(what == 0 ? VIEW_ATTR : drawing.focus, replica));
+	const unsigned n = 1 + draw(what == 0   ? replicas_of(VIEW_ATTR, replica)
+	                            : one_in(2) ? replicas_by_age(replica)
+	                                        : replicas_of(drawing.focus, replica));
 
 	if (drawing.d->settings->local && one_in(2)) {
 		rot_log();
@@ -525,6 +571,25 @@ static void rot(void)
 		EMIT(SCRUB, replica[0]->id);
 	else if (one_in(2))
 		writer_fails();
+}
+
+/* The newest version of a block rots where it has arrived, and the replica that has missed it comes back for
+ * the recovery. */
+static void rot_newest(void)
+{
+	struct node *replica[SLOTS];
+	const unsigned n = replicas_of(drawing.focus, replica), page = draw(3);
+	const uint32_t page_units = PAGE_BYTES / drawing.d->c->hist.file[0].unit_bytes;
+	const unsigned misses = 1 + draw(MAX(n, 2u) - 1);
+
+	if (!drawing.host->alive)
+		change_host();
+	for (unsigned k = 0; k < misses; k++)
+		fail_server(replica[k], 1);
+	EMIT(WRITE_SYNC, drawing.host->id, 0, drawing.focus * BLOCK_PAGES * page_units, 4 * page_units);
+	EMIT(AWAIT_PROGRAMS, 3000);
+	spoil(replica + misses, n - misses, STEP_ROT, drawing.focus * BLOCK_PAGES + page);
+	fail_server(drawing.host, drawing.lasts);
 }
 
 static void write_and_wait(const struct node *checkpoints)

@@ -118,10 +118,9 @@ static void play_network(struct dense *d, const struct node *n, const struct ste
 
 /* --- processes and disks --- */
 
-static void play_process(struct dense *d, struct node *n, const struct step *s)
+static void play_process(struct node *n, const struct step *s)
 {
 	if (s->kind == STEP_KILL || s->kind == STEP_POWER_CUT) {
-		damage_process_ends(d, n);
 		node_crash(n, s->kind == STEP_POWER_CUT);
 	} else if (s->kind == STEP_START && !n->alive) {
 		node_start(n);
@@ -129,7 +128,6 @@ static void play_process(struct dense *d, struct node *n, const struct step *s)
 		node_pause(n, n->c->w.now + s->arg[1] * NSEC_MSEC);
 	} else if (s->kind == STEP_RESTART && n->kind == SERVER_ACCESS && n->c->shape.restarts &&
 	           dense_is_awake(n) && n->volume) {
-		damage_process_ends(d, n);
 		n->keeper.gap = s->arg[1] * NSEC_MSEC;
 		keeper_kill(n);
 	}
@@ -149,7 +147,7 @@ bool faults_play(struct dense *d, const struct step *s)
 	} else if (!n || n->later) {
 		return true;
 	} else if (s->kind <= STEP_PAUSE) {
-		play_process(d, n, s);
+		play_process(n, s);
 	} else if (s->kind <= STEP_PASS) {
 		play_network(d, n, s);
 	} else if (n->kind == SERVER_CORE && s->kind == STEP_SLOW_DISK) {

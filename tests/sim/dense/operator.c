@@ -45,7 +45,6 @@ static void move(struct dense *d, const struct step *s)
 	    s->arg[2] == s->arg[3] || MAX(s->arg[2], s->arg[3]) > d->c->shape.sites)
 		return;
 	d->moves = true;
-	d->sites_left |= 1u << s->arg[2];
 	(void)vol_move(host->volume, f->ino, (uint16_t)s->arg[2], (uint16_t)s->arg[3], 0);
 	node_after(host);
 }

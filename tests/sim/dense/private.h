@@ -50,8 +50,6 @@ struct dense {
 	bool accepted;  /* the operator has accepted a loss */
 	bool target_lost; /* a lost disk may have been the target of a move that was just ending */
 	bool moves;     /* a replica may move to another site at any time */
-	unsigned sites_left; /* by those moves, a bit for each */
-	bool left_absent; /* one of their servers was away, so its good copy of a page may have gone unread */
 	bool log_spoiled;
 	uint64_t attributes_spoiled; /* servers, a bit for each index */
 	struct spoiled_page {
@@ -93,7 +91,6 @@ void faults_await(struct dense *d, nsec_t limit);
 void faults_end_all(struct dense *d);
 
 bool damage_play(struct dense *d, const struct step *s);
-void damage_process_ends(struct dense *d, const struct node *n); /* before it is killed */
 void damage_note_losses(struct dense *d); /* after each step */
 void damage_note_single_copies(struct dense *d); /* at the end */
 bool damage_risks_images(const struct dense *d); /* a page of a snapshot may have no good copy */

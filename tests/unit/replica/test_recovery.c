@@ -134,14 +134,15 @@ Test(replica_recovery, leaves_out_nothing_after_a_change_of_placement)
 	cr_assert_eq(rig.entries_len, 10 * LIST_ENTRY_BYTES);
 }
 
-/* What it was told is on the disk with the next checkpoint. */
-Test(replica_recovery, remembers_what_all_replicas_have)
+/* A8: the disk may have forgotten blocks that the other replicas leave out. */
+Test(replica_recovery, leaves_out_nothing_after_a_restart)
 {
 	write_ten(9);
 	rig_advance(120 * NSEC_SEC);
 	rig_reopen(true);
 	list_as(MAP, LIST_NEWER, (struct span){0});
-	expect_entries("8:1.9:0:0 9:1.10:0:0");
+	cr_assert_not_null(strstr(rig.log, "told=0 left=0"));
+	cr_assert_eq(rig.entries_len, 10 * LIST_ENTRY_BYTES);
 }
 
 /* A1: `closed` counts for all blocks but the exceptions, absent ones included. */
