@@ -279,7 +279,7 @@ struct search {
 	const struct file_evidence *e;
 	const struct inventory_block *newest;
 	size_t blocks;
-	bool damage; /* some listed block does not tell its version, which may have been the newest */
+	bool unsure; /* no block is listed, or a damaged one, whose version may have been the newest */
 	struct inferred_layout layout; /* the best one so far, */
 	struct fit best;               /* ... and its fit */
 	uint16_t pool[SITES_MAX]; /* the sites that have something of the file */
@@ -346,7 +346,7 @@ static struct fit measure(const struct search *s, const struct inferred_layout *
 	}
 	standing = infer_standing(s->e, &listed);
 	fit.waits = !standing.decides;
-	fit.careful = fit.waits && standing.absent && (fit.wrong || s->damage);
+	fit.careful = fit.waits && standing.absent && (fit.wrong || s->unsure);
 	return fit;
 }
 
@@ -470,7 +470,7 @@ bool infer_layout(const struct file_evidence *e, const struct inventory_block *n
                   struct inferred_layout *out)
 {
 	const uint64_t oldest = oldest_map(e);
-	struct search s = {.e = e, .newest = newest, .blocks = blocks, .damage = lists_damage(e)};
+	struct search s = {.e = e, .newest = newest, .blocks = blocks, .unsure = !blocks || lists_damage(e)};
 
 	CHECK(e->maps > 0 && oldest <= e->map[e->maps - 1]->version && (e->known || !e->unchanged));
 	for (const struct disk_listing *h = e->listing; h < e->listing + e->listings; h++)
