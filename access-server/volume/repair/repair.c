@@ -271,13 +271,15 @@ static bool write_waits_in(const struct file *f, uint64_t no)
 	return false;
 }
 
-/* True if a write to the block cannot be flushed before a stale replica is repaired. */
+/* True if a write to the block cannot be flushed before a stale replica is repaired. One that refuses it for a
+ * bad page has no stale bit while another one has. */
 static bool lacks_quorum(struct file *f, const struct block *b)
 {
 	if (!b || (!b->unflushed && !write_waits_in(f, b->no)))
 		return false;
-	return !slots_contain(slots_well(f, b->no, file_slots(f) & ~(unsigned)block_stale(f, b)),
-	                      file_counted(f));
+	const unsigned behind = block_stale(f, b) | (b->want_stale & ~(unsigned)b->no_space);
+
+	return !slots_contain(slots_well(f, b->no, file_slots(f) & ~behind), file_counted(f));
 }
 
 static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority priority)
