@@ -98,6 +98,7 @@
 #define LEVEL_PARTIAL_USAGE 30  /* op_usage tells which files are recovered only in part */
 #define LEVEL_MOVE_REFUSED 30   /* a release whose move fails is refused, and flags no replica: op_move.c */
 #define LEVEL_REFUSED_MARKED 30 /* a release that shows a rolled-back disk marks its replica as stale */
+#define LEVEL_PAST_BOOTS 30     /* a rolled-back disk is noticed although it has restarted twice */
 #define LEVEL_GROWTH 30         /* a later registration of the same process does not lower its capacity */
 #define LEVEL_COMPARE 30        /* a scrub has the versions of each file's replicas compared */
 #define LEVEL_INDEX_SUMS 30     /* a store's index has range sums, and its blocks their tables' checksums */

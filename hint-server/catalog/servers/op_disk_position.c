@@ -74,6 +74,18 @@ static void note_refused(struct refused_disks *refused, const struct server_reco
 	refused->id[refused->n++] = s->id;
 }
 
+/* True if an earlier process ran on the present disk. The last one did, unless `began` says otherwise. Of those
+ * before it, that is known only if the server has never had another disk. */
+static bool ran_on_disk(struct catalog *c, const struct server_record *s, uint64_t boot)
+{
+	const bool all = catalog_level(c) >= LEVEL_PAST_BOOTS && s->past_disk[0] == 0;
+
+	for (unsigned i = 0; i < (all ? SERVER_PAST_BOOTS : 1); i++)
+		if (boot != 0 && s->past[i] == boot)
+			return true;
+	return false;
+}
+
 /* A member has its receipt in the place of the start counter. */
 static bool take(struct catalog *c, struct cursor *cur, bool member, struct refused_disks *refused)
 {
@@ -89,7 +101,7 @@ static bool take(struct catalog *c, struct cursor *cur, bool member, struct refu
 		return true;
 	start = member ? 0 : start;
 	if (s.boot != boot) {
-		if (boot != 0 && s.past[0] == boot && journal > s.began)
+		if (journal > s.began && ran_on_disk(c, &s, boot))
 			condemn(c, &s);
 		note_refused(refused, &s);
 		return true;
