@@ -74,11 +74,20 @@ static void note_refused(struct refused_disks *refused, const struct server_reco
 	refused->id[refused->n++] = s->id;
 }
 
+/* A condemned disk is followed by a 0 in that list. */
+static bool had_other_disk(const struct server_record *s)
+{
+	for (unsigned i = 0; i < SERVER_PAST_DISKS; i++)
+		if (s->past_disk[i] != 0)
+			return true;
+	return false;
+}
+
 /* True if an earlier process ran on the present disk. The last one did, unless `began` says otherwise. Of those
  * before it, that is known only if the server has never had another disk. */
 static bool ran_on_disk(struct catalog *c, const struct server_record *s, uint64_t boot)
 {
-	const bool all = catalog_level(c) >= LEVEL_PAST_BOOTS && s->past_disk[0] == 0;
+	const bool all = catalog_level(c) >= LEVEL_PAST_BOOTS && !had_other_disk(s);
 
 	for (unsigned i = 0; i < (all ? SERVER_PAST_BOOTS : 1); i++)
 		if (boot != 0 && s->past[i] == boot)

@@ -471,6 +471,20 @@ Test(catalog_sessions, what_was_acknowledged_to_a_holder_is_remembered)
 	cr_assert_eq(register_disk(1, 8, 2006, 1, 0), STATUS_OK, "a new disk");
 }
 
+Test(catalog_sessions, an_earlier_process_exposes_its_own_disk_only)
+{
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
+	cr_assert_eq(register_core(1, 2001, 5, 900), STATUS_OK);
+	cr_assert_eq(register_core(1, 2002, 6, 900), STATUS_OK);
+	cr_assert_eq(register_core(1, 2003, 7, 900), STATUS_OK);
+	cr_assert_eq(show(1, 2001, 0, 901), STATUS_OK);
+	cr_assert_eq(server(1).session, 0, "it has forgotten that, two starts ago");
+	cr_assert_eq(register_disk(1, 8, 2004, 1, 0), STATUS_OK);
+	cr_assert_eq(register_disk(1, 8, 2005, 2, 10), STATUS_OK);
+	cr_assert_eq(show(1, 2001, 0, 901), STATUS_OK);
+	cr_assert_neq(server(1).session, 0, "the new disk never had it");
+}
+
 Test(catalog_sessions, a_new_disk_knows_that_it_knows_nothing)
 {
 	uint64_t f;
