@@ -52,7 +52,7 @@ const struct planted_bug planted_bugs[] = {
         {"size-partial", "A3: a lost size is found without the blocks that wait",
          BUGS(VOLUME_BUG_SIZE_PARTIAL), BY_SCENARIO("a3-sizeless")},
         {"buffer-trusted", "A1: a move closes a stale block, since a write to it is buffered",
-         BUGS(VOLUME_BUG_BUFFER_TRUSTED), BY_SCENARIO("a1-buffered")},
+         BUGS(VOLUME_BUG_BUFFER_TRUSTED, VOLUME_BUG_FILL_LEAVES_UNREAD), BY_SCENARIO("a1-buffered")},
         {"target-trusted", "A8: a move goes on with a target that has got a new disk",
          BUGS(VOLUME_BUG_TARGET_TRUSTED), BY_SCENARIO("a8-target-closed")},
         {"copies-trusted", "A8: or a recovery does, after a loss was accepted", BUGS(VOLUME_BUG_COPIES_TRUSTED),
