@@ -6,8 +6,8 @@
  *
  * A recovery asks for LIST_NEWER. Then blocks are left out that a write of the holder called equal on all
  * replicas (store_all), unless they are exceptions or damaged. Nothing is left out if the file was placed anew
- * since: the server may lack blocks that belong here by now. Nor if the server has restarted since, and may have
- * forgotten blocks that the others leave out. Nor if there are few blocks, which saves the holder a second
+ * since: the server may lack blocks that belong here by now. Nor if the server has restarted since, and may
+ * have forgotten blocks that the others leave out. Nor if there are few blocks, which saves the holder a second
  * question.
  *
  * UNKNOWN: the file is not held completely, or a block in the range is lost to damage (it is listed as
