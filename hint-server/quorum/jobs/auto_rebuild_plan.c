@@ -290,6 +290,8 @@ static enum rebuild_obstacle judge_class(struct hint *h, struct rebuild_plan *p,
 
 		if (s->site != p->first->site || rebuild_includes(h, p, s) || !has_class(h, s->id, class))
 			continue;
+		if (!heard) /* its session has lapsed since the first loop */
+			return OBSTACLE_UNKNOWN_USAGE;
 		const uint64_t spare = heard->stats.total / 100 * REBUILD_SPARE_PERCENT;
 		const uint64_t takes = MIN(heard->stats.free - MIN(heard->stats.free, spare),
 		                           capacity_for_moves(heard->stats.total, heard->stats.free));

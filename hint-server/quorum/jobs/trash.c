@@ -199,9 +199,12 @@ static uint64_t size_of_class(struct hint *h, const struct map_server *core)
 	const struct map *map = catalog_map(h->catalog);
 	uint64_t total = 0;
 
-	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
-		if (s->site == core->site && class_same(&s->class, &core->class) && space_heard(h, s->id))
-			total += space_heard(h, s->id)->stats.total;
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++) {
+		const struct sess *heard = space_heard(h, s->id);
+
+		if (heard && s->site == core->site && class_same(&s->class, &core->class))
+			total += heard->stats.total;
+	}
 	return total;
 }
 

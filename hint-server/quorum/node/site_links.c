@@ -102,18 +102,18 @@ void link_checks_recv(struct hint *h, const struct msg *m)
 
 /* --- what follows from the recent checks, this server's own included --- */
 
-static const struct site_link *told(const struct hint *h, const struct hint_voter *v)
+static bool has_told(const struct hint *h, const struct hint_voter *v)
 {
-	return v->link.told_at && hint_now(h) - v->link.told_at < TOLD_FOR ? &v->link : NULL;
+	return v->link.told_at && hint_now(h) - v->link.told_at < TOLD_FOR;
 }
 
 /* This server vouches for its own site, but takes nobody else's word for theirs. */
 static bool is_steady(const struct hint *h, uint16_t site)
 {
 	FOR_EACH_VOTER(h, v)
-		if (told(h, v) && (told(h, v)->steady & bit_of(site) ||
-		                   (v->self && h->node.links.sent == DOUBT_LONG &&
-		                    hint_voter_site(h, v) == site)))
+		if (has_told(h, v) && (v->link.steady & bit_of(site) ||
+		                       (v->self && h->node.links.sent == DOUBT_LONG &&
+		                        hint_voter_site(h, v) == site)))
 			return true;
 	return false;
 }
@@ -123,9 +123,9 @@ static bool is_deaf_to(const struct hint *h, uint16_t site, uint16_t other)
 	bool any = false;
 
 	FOR_EACH_VOTER(h, v) {
-		if (!told(h, v) || hint_voter_site(h, v) != site)
+		if (!has_told(h, v) || hint_voter_site(h, v) != site)
 			continue;
-		if (!(told(h, v)->deaf & bit_of(other)))
+		if (!(v->link.deaf & bit_of(other)))
 			return false;
 		any = true;
 	}
@@ -135,7 +135,7 @@ static bool is_deaf_to(const struct hint *h, uint16_t site, uint16_t other)
 static bool hears(const struct hint *h, uint16_t site, uint16_t other)
 {
 	FOR_EACH_VOTER(h, v)
-		if (told(h, v) && !(told(h, v)->deaf & bit_of(other)) && hint_voter_site(h, v) == site)
+		if (has_told(h, v) && !(v->link.deaf & bit_of(other)) && hint_voter_site(h, v) == site)
 			return true;
 	return false;
 }

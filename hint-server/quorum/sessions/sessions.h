@@ -177,7 +177,8 @@ void clocks_warn(const struct hint *h, struct cluster_status *status);
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */
 bool space_told(struct hint *h, const struct map_rule *rule, struct msg_r_statfs *r);
 void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r); /* after space_told() */
-/* The session of a core server that runs and has reported its space; else NULL. */
+/* The session of a core server that runs and has reported its space; else NULL. It reads the clock, so a
+ * second call may give NULL (trap B19). */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
 bool space_is_full(const struct hint *h, server_id_t core);
 uint64_t disk_used(const struct sess *core); /* bytes of replicas that it has at most */

@@ -1,5 +1,6 @@
 /* Traps R1 to R9: lists of quorums that change. Sites 1 and 2 are the rooms. */
 #include "hint-server/quorum/hint.h"
+#include "hint-server/quorum/state.h"
 #include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/operators/shapes.h"
 #include "tests/sim/scenarios/stage.h"
@@ -208,6 +209,40 @@ static uint64_t files_alone(struct cluster *c, uint16_t site)
 	return stage_leader(c) ? catalog_files_alone(hint_catalog(stage_leader(c)->hint), site) : 0;
 }
 
+static struct {
+	unsigned left; /* readings until it jumps */
+	nsec_t now;
+} jumping_clock;
+
+static nsec_t read_jumping_clock(struct env *env UNUSED)
+{
+	if (jumping_clock.left == 0)
+		return jumping_clock.now + NSEC_SEC;
+	jumping_clock.left--;
+	return jumping_clock.now;
+}
+
+/* Trap B19: a link check expires in the middle of a verdict. */
+static void judge_links_while_checks_expire(struct cluster *c)
+{
+	enum { READINGS = 100 };
+	static const uint16_t rooms[2] = {1, 2};
+	struct node *n = stage_need_leader(c);
+	const struct env real = n->env;
+	bool good = false, cut = false;
+
+	jumping_clock.now = real.now(&n->env);
+	n->env.now = read_jumping_clock;
+	for (unsigned readings = 0; readings < READINGS; readings++) {
+		jumping_clock.left = readings;
+		good = links_good(n->hint, rooms);
+		jumping_clock.left = readings;
+		cut |= links_cut(n->hint, rooms);
+	}
+	n->env.now = real.now;
+	stage_expect(c, good && !cut, "R9: checks that expire do not make a good link look cut");
+}
+
 void scenario_r9(struct cluster *c)
 {
 	struct client *a, *b, *winner;
@@ -219,6 +254,7 @@ void scenario_r9(struct cluster *c)
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(b, second, 0, 1, true) == 0,
 	             "writes");
 	stage_wait(c, 5 * NSEC_SEC);
+	judge_links_while_checks_expire(c);
 	shapes_cut_link(c, 1, 2, true);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_begin_write(b, second, 0, 1, true);
