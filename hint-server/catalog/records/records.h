@@ -130,6 +130,9 @@ struct server_record {
 	uint64_t past[SERVER_PAST_BOOTS]; /* earlier boots, newest first; 0: none */
 	uint64_t past_disk[SERVER_PAST_DISKS]; /* the same of disks that were replaced */
 	char addr[ADDR_TEXT_MAX];
+	/* The first journal position that the present disk lacked after each of `past`; 0: not known.
+	 * Unless all are 0, they follow the address and a zero byte in the record. */
+	uint64_t past_lacked[SERVER_PAST_BOOTS];
 };
 #undef X
 

@@ -32,6 +32,22 @@ void session_store(struct catalog *c, const struct session_record *s)
 	db_put(c, &k, bytes, (size_t)(end - bytes) + (s->project ? 2 : 0));
 }
 
+static void take_address_and_rest(struct server_record *out, struct cursor *cur)
+{
+	const size_t len = cur->bad ? 0 : strnlen((const char *)cur->p, cur->left);
+
+	cur->bad |= len >= sizeof(out->addr);
+	if (cur->bad)
+		return;
+	memcpy(out->addr, cursor_take(cur, len), len);
+	if (cur->left == 0)
+		return;
+	(void)cursor_u8(cur);
+	for (unsigned i = 0; i < SERVER_PAST_BOOTS; i++)
+		out->past_lacked[i] = cursor_u64(cur);
+	cur->bad |= cur->left > 0;
+}
+
 bool server_load(struct catalog *c, server_id_t id, struct server_record *out)
 {
 	struct key k = key1('v', id);
@@ -51,12 +67,9 @@ bool server_load(struct catalog *c, server_id_t id, struct server_record *out)
 		out->past[i] = cursor_u64(&cur);
 	for (unsigned i = 0; i < SERVER_PAST_DISKS; i++)
 		out->past_disk[i] = cursor_u64(&cur);
-	if (cur.left >= sizeof(out->addr))
-		cur.bad = true;
+	take_address_and_rest(out, &cur);
 	if (cur.bad || out->id != id)
 		db_corrupt(c);
-	else if (cur.left > 0)
-		memcpy(out->addr, cur.p, cur.left);
 	return c->rc == 0;
 }
 
@@ -65,6 +78,7 @@ void server_store(struct catalog *c, const struct server_record *s)
 	uint8_t bytes[RECORD_BYTES_MAX], *end = put_server_record(s, bytes);
 	struct key k = key1('v', s->id);
 	size_t len = strlen(s->addr);
+	bool any_lacked = false;
 
 	for (unsigned i = 0; i < CATALOG_ENDED_MAX; i++, end += 16) {
 		put_u64le(end, s->ended[i].id);
@@ -74,8 +88,12 @@ void server_store(struct catalog *c, const struct server_record *s)
 		put_u64le(end, s->past[i]);
 	for (unsigned i = 0; i < SERVER_PAST_DISKS; i++, end += 8)
 		put_u64le(end, s->past_disk[i]);
-	memcpy(end, s->addr, len);
-	db_put(c, &k, bytes, (size_t)(end - bytes) + len);
+	memcpy(end, s->addr, len + 1);
+	for (unsigned i = 0; i < SERVER_PAST_BOOTS; i++) {
+		put_u64le(end + len + 1 + 8 * (size_t)i, s->past_lacked[i]);
+		any_lacked |= s->past_lacked[i] != 0;
+	}
+	db_put(c, &k, bytes, (size_t)(end - bytes) + len + (any_lacked ? 1 + sizeof(s->past_lacked) : 0));
 }
 
 void machine_load(struct catalog *c, server_id_t id, char out[MACHINE_NAME_MAX])

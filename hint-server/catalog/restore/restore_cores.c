@@ -376,6 +376,7 @@ static void take_disk(struct server_record *s, const struct inventory_disk *d)
 	s->complete_from = d->complete_from;
 	s->boot = s->start = s->opened = s->journal = s->began = 0;
 	memset(s->past, 0, sizeof(s->past));
+	memset(s->past_lacked, 0, sizeof(s->past_lacked));
 }
 
 static void store_core(struct catalog *c, const struct restore_core *k)

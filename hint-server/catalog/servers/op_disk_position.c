@@ -74,25 +74,16 @@ static void note_refused(struct refused_disks *refused, const struct server_reco
 	refused->id[refused->n++] = s->id;
 }
 
-/* A condemned disk is followed by a 0 in that list. */
-static bool had_other_disk(const struct server_record *s)
+/* True if an earlier process had got further on the present disk than where its successor began. */
+static bool has_forgotten(const struct server_record *s, uint64_t boot, uint64_t journal)
 {
-	for (unsigned i = 0; i < SERVER_PAST_DISKS; i++)
-		if (s->past_disk[i] != 0)
-			return true;
-	return false;
-}
+	unsigned i = 0;
 
-/* True if an earlier process ran on the present disk. The last one did, unless `began` says otherwise. Of those
- * before it, that is known only if the server has never had another disk. */
-static bool ran_on_disk(struct catalog *c, const struct server_record *s, uint64_t boot)
-{
-	const bool all = catalog_level(c) >= LEVEL_PAST_BOOTS && !had_other_disk(s);
-
-	for (unsigned i = 0; i < (all ? SERVER_PAST_BOOTS : 1); i++)
-		if (boot != 0 && s->past[i] == boot)
-			return true;
-	return false;
+	while (i < SERVER_PAST_BOOTS && s->past[i] != boot) /* the newest entry, if it has registered again */
+		i++;
+	if (boot == 0 || i == SERVER_PAST_BOOTS)
+		return false;
+	return i == 0 ? journal > s->began : s->past_lacked[i] != 0 && journal >= s->past_lacked[i];
 }
 
 /* A member has its receipt in the place of the start counter. */
@@ -110,7 +101,7 @@ static bool take(struct catalog *c, struct cursor *cur, bool member, struct refu
 		return true;
 	start = member ? 0 : start;
 	if (s.boot != boot) {
-		if (journal > s.began && ran_on_disk(c, &s, boot))
+		if (has_forgotten(&s, boot, journal))
 			condemn(c, &s);
 		note_refused(refused, &s);
 		return true;

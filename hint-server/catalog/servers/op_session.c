@@ -154,6 +154,21 @@ static void push(uint64_t *past, unsigned n, uint64_t id)
 	past[0] = id;
 }
 
+static void remember_past(const struct catalog *c, struct server_record *s, const struct msg_op_session *op)
+{
+	/* An uncounted start may be the late word of a process that ran before the recorded one. */
+	const bool follows = op->kind == SERVER_CORE && !op->uncounted && catalog_level(c) >= LEVEL_PAST_BOOTS;
+
+	if (op->boot != s->boot) {
+		push(s->past, SERVER_PAST_BOOTS, s->boot);
+		push(s->past_lacked, SERVER_PAST_BOOTS, follows ? op->journal + 1 : 0);
+	}
+	if (op->disk != s->disk) {
+		push(s->past_disk, SERVER_PAST_DISKS, s->disk);
+		memset(s->past_lacked, 0, sizeof(s->past_lacked));
+	}
+}
+
 /* A8: every start raises the counter, and the journal only grows, so a lower value means that the disk forgot
  * something. So does a disk that was replaced and comes back, however far it had been. A disk that is new, or
  * still at its first start, knows that it has nothing. */
@@ -274,10 +289,8 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 		if (known)
 			refill_add(c, op->server);
 	}
-	if (known && op->boot != s->boot)
-		push(s->past, SERVER_PAST_BOOTS, s->boot);
-	if (known && op->disk != s->disk)
-		push(s->past_disk, SERVER_PAST_DISKS, s->disk);
+	if (known)
+		remember_past(c, s, op);
 	s->id = op->server;
 	s->kind = op->kind;
 	if (!same_life) /* a new disk never had what its predecessor acknowledged */

@@ -435,6 +435,17 @@ Test(catalog_sessions, a_late_word_of_an_uncounted_start_does_not_refuse_the_dis
 	cr_assert(server(1).flags & CATALOG_SERVER_REFUSED);
 }
 
+Test(catalog_sessions, a_late_word_of_an_uncounted_start_does_not_condemn_the_disk_after_a_restart)
+{
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
+	cr_assert_eq(register_core(1, 2001, 5, 900), STATUS_OK);
+	cr_assert_eq(register_uncounted(2003, 6, 900), STATUS_OK);
+	cr_assert_eq(register_uncounted(2002, 6, 900), STATUS_OK, "it ran before, and is dead");
+	cr_assert_eq(register_core(1, 2004, 7, 950), STATUS_OK);
+	cr_assert_eq(show(1, 2003, 0, 950), STATUS_OK);
+	cr_assert_neq(server(1).session, 0);
+}
+
 /* What a server acknowledged after its last answered heartbeat is known from who it acknowledged to. */
 Test(catalog_sessions, what_was_acknowledged_to_a_holder_is_remembered)
 {
@@ -483,6 +494,22 @@ Test(catalog_sessions, an_earlier_process_exposes_its_own_disk_only)
 	cr_assert_eq(register_disk(1, 8, 2005, 2, 10), STATUS_OK);
 	cr_assert_eq(show(1, 2001, 0, 901), STATUS_OK);
 	cr_assert_neq(server(1).session, 0, "the new disk never had it");
+}
+
+Test(catalog_sessions, a_second_disk_that_went_back_is_exposed_after_it_has_written_past_the_gap)
+{
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
+	cr_assert_eq(register_core(1, 2001, 5, 900), STATUS_OK);
+	cr_assert_eq(register_disk(1, 8, 2002, 1, 0), STATUS_OK);
+	cr_assert_eq(register_disk(1, 8, 2003, 2, 100), STATUS_OK);
+	cr_assert_eq(register_disk(1, 8, 2004, 3, 200), STATUS_OK);
+	cr_assert_eq(register_disk(1, 8, 2005, 4, 500), STATUS_OK);
+	cr_assert_eq(show(1, 2001, 0, 901), STATUS_OK);
+	cr_assert_eq(show(1, 2002, 0, 100), STATUS_OK);
+	cr_assert_eq(show(1, 2003, 0, 200), STATUS_OK);
+	cr_assert_neq(server(1).session, 0, "each process on this disk began where the one before had ended");
+	cr_assert_eq(show(1, 2003, 0, 201), STATUS_OK);
+	cr_assert_eq(server(1).session, 0);
 }
 
 Test(catalog_sessions, a_new_disk_knows_that_it_knows_nothing)
