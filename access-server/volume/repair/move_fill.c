@@ -16,7 +16,7 @@
  *
  * A block that the leaving replica has missed was perhaps completed on the others without it, and with a lost
  * page of which it has the last good copy. So such blocks are left for later only after a pass that has copied
- * them without a failure.
+ * them all.
  *
  * A recall ends this, and so does a target without space for moves (credits.c). Whoever begins again finds
  * what was copied. */
@@ -46,7 +46,7 @@ struct fill {
 	struct target *target;
 	unsigned targets, at;     /* `at` is the one that is being filled */
 	unsigned pass, failures;
-	unsigned failures_before; /* the latest pass of copies */
+	bool missed;              /* the latest pass of copies has left out a block */
 	enum setback_cause cause; /* of the latest failure that has a known one */
 	bool strays;              /* the target has blocks that belong there neither now nor after the move */
 	nsec_t progress_at;       /* when a target began, or a copy last succeeded */
@@ -223,6 +223,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 		fill->failures += result != COPY_DROPPED;
 	if (result == COPY_DONE)
 		fill->progress_at = f->v->now;
+	fill->missed |= result != COPY_DONE;
 	if (result == COPY_BAD)
 		fill->cause = SETBACK_LOST_PAGE;
 	drop_copy(fill, c);
@@ -323,7 +324,10 @@ static void copy_more(struct fill *fill)
 	}
 	while (fill->next < fill->resync.n && fill->running < COPIES_FILE && go_on &&
 	       place_for_next(fill) && space_for_next(fill))
-		fill->failures += !copy_one(fill, fill->resync.differs[fill->next++]);
+		if (!copy_one(fill, fill->resync.differs[fill->next++])) {
+			fill->failures++;
+			fill->missed = true;
+		}
 	if (fill->running > 0 || (fill->next < fill->resync.n && fill->failures < FAILURES_MAX))
 		return; /* others copy now; fill_run() tries again */
 	drop_pass(fill);
@@ -415,7 +419,7 @@ static bool leaver_lags(struct fill *fill, uint64_t no, unsigned leaves)
 static void compare(struct server_resync *s)
 {
 	struct fill *fill = fill_of(s);
-	const bool copied_all = fill->pass > 0 && fill->failures == fill->failures_before;
+	const bool copied_all = fill->pass > 0 && !fill->missed;
 	unsigned old = 0, absent = 0, leaves = 0;
 	struct resync_block b;
 	bool lags = false, unread = false;
@@ -445,7 +449,7 @@ static void compare(struct server_resync *s)
 		close_target(fill);
 		return;
 	}
-	fill->failures_before = fill->failures;
+	fill->missed = false;
 	server_resync_copy(s);
 	copy_more(fill);
 }
