@@ -548,11 +548,15 @@ static bool ends_consent(struct file *f)
  * and only a release tells the catalog, which has to know before the operator can accept the loss. */
 static bool waits_for_lost_block(struct file *f)
 {
+	const struct record *r;
+
 	if (f->lease.phase != PHASE_SETTLE || !f->blocks.disk_lost || f->recovery.partial ||
 	    f->v->now < f->lease.settle_since + MOVE_AFTER)
 		return false;
-	return lag_lacks_replica(f) ||
-	       (f->blocks.unflushed && block_stale(f, f->blocks.unflushed->b) == SLOTS_ALL);
+	DL_FOREACH2(f->blocks.unflushed, r, unext)
+		if (block_stale(f, r->b) == SLOTS_ALL)
+			return true;
+	return lag_lacks_replica(f);
 }
 
 static bool gives_up(struct repair *r)
