@@ -90,7 +90,8 @@ static void draw_weights(void)
 	w[EPISODE_LOSE_DISK] += s->beyond * 3;
 	w[EPISODE_REMEDY] += (s->beyond || s->local) * draw(4);
 	w[EPISODE_ROT] += s->local * draw(2) * 3;
-	w[EPISODE_ROLL_BACK] += s->beyond * draw(2) * 2;
+	/* A recovery lists a small file whole, so only a large one can hide what a disk has forgotten. */
+	w[EPISODE_ROLL_BACK] += s->beyond * draw(2) * (s->blocks == VIEW_DATA_BLOCKS ? 12 : 2);
 	w[EPISODE_SITE_FAILS] += s->room2 ? 3 : 0;
 	w[EPISODE_REST] /= 2;
 	for (unsigned i = 0; i < ARRAY_LEN(drawing.op_weight); i++)

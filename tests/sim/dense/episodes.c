@@ -438,13 +438,13 @@ static void lose_disk(void)
 		EMIT(START, n->id);
 }
 
-/* Such a write does not show what a disk has forgotten of the focus. */
+/* Such writes do not show what a disk has forgotten of the focus. Several reach all servers that have it. */
 static void write_elsewhere(void)
 {
-	const uint32_t blocks = hist_file_blocks(&drawing.d->c->hist);
+	const uint32_t blocks = hist_file_blocks(&drawing.d->c->hist), first = draw(blocks - 1);
 
-	for (unsigned k = 1 + draw(2); k > 0; k--)
-		operate(STEP_WRITE_SYNC, 0, (drawing.focus + 1 + draw(blocks - 1)) % blocks);
+	for (uint32_t k = 0; k < MIN(blocks - 1, 6u); k++)
+		operate(STEP_WRITE_SYNC, 0, (drawing.focus + 1 + (first + k) % (blocks - 1)) % blocks);
 	EMIT(AWAIT_PROGRAMS, 300);
 	EMIT(WAIT, 2 * drawing.d->settings->distance_ms);
 }
