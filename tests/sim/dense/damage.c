@@ -140,7 +140,7 @@ static void roll_back(struct dense *d, struct node *n)
 	if (shows)
 		return;
 	d->beyond = d->disk_lies = true;
-	check_committed_excuse(d->c);
+	check_committed_rolled_back(d->c);
 	check_wire_forget(&d->c->wire, n->id); /* its last seals are among what it has lost */
 	for (uint32_t file = 0; file < d->c->hist.files && d->settings->older; file++)
 		d->c->hist.file[file].given_up = true;

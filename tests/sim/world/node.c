@@ -360,7 +360,7 @@ void node_wipe(struct node *n)
 {
 	CHECK(!n->alive);
 	n->replaced = true;
-	n->files_damaged = false;
+	n->files_damaged = n->may_be_refused = false;
 	check_committed_disk_lost(n);
 	sim_disk_wipe(n->disk);
 	core_unfill(n);
@@ -390,7 +390,7 @@ void node_restore(struct node *n)
 	int rc;
 
 	CHECK(!n->alive && n->image);
-	n->replaced = n->went_back = true;
+	n->replaced = n->went_back = n->may_be_refused = true;
 	check_committed_disk_lost(n);
 	sim_disk_rollback(n->disk);
 	n->seen = n->seen_image;

@@ -83,7 +83,8 @@ struct node {
 	uint64_t ran_until_ms;     /* hint: when its last process ended, since 1970 */
 	unsigned maps_seen;        /* access: the maps its connections follow */
 	nsec_t waits_due;          /* access: when check_waits() looks again */
-	bool replaced;             /* its disk was wiped or rolled back: it may be refused */
+	bool replaced;             /* its disk was wiped or rolled back */
+	bool may_be_refused;       /* the present disk has gone back */
 	nsec_t full_until;         /* others filled its disk until then; NSEC_NEVER: they still do */
 	bool rotted;               /* its last record may be gone, which is a step back */
 	bool went_back;            /* its disk has been put back to an image */
