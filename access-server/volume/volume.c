@@ -320,7 +320,7 @@ void vol_recv(struct volume *v, const struct msg *m)
 	vol_enter(v);
 	switch ((int)m->type) {
 	case MSG_TYPE_write_reply:
-		end_if_sealed(writer_recv(v, m));
+		end_if_sealed(rpc_awaits(v, m->id) ? rpc_recv(v, m) : writer_recv(v, m));
 		break;
 	case MSG_TYPE_read_reply:
 	case MSG_TYPE_seal_reply:

@@ -275,6 +275,8 @@ enum leaseless_bug {
 	VOLUME_BUG_RELAY_NEVER_LATE, /* Y3: a route stays open however slow it is */
 	VOLUME_BUG_REPAIRS_FROM_AFAR, /* Y4: a repair reads the replica that is nearest to the file's holder */
 	VOLUME_BUG_FAR_SOURCE_AWAITED, /* P6: ... or waits for another source that has died */
+	VOLUME_BUG_MOVE_WEAKENS, /* P1: a move leaves a block to the repair that then lies in one site */
+	VOLUME_BUG_FOLLOWS_UNCONFIRMED, /* A4: a move's target counts as having a write that it has refused */
 	VOLUME_BUG_FILL_LEAVES_UNREAD, /* P7: a move leaves blocks to the repair that the leaver has missed */
 	VOLUME_BUG_DOUBTED_TOLD, /* A8: a server that may have gone back is told what all replicas have */
 };

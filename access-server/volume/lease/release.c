@@ -159,6 +159,6 @@ void release_step(struct file *f)
 		return;
 	if (f->lease.again || resume_must_keep(f))
 		lease_again(f);
-	else
+	else if (!fill_holds_release(f))
 		release_send(f);
 }

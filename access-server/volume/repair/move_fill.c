@@ -5,7 +5,8 @@
  * move_plan.c says which others may lag. Each core server of the new place is resynced (server_resync.h),
  * again and again until little differs. Then it is closed as complete except for these blocks. From its
  * last listing on, every block that is written is noted; the release says which these are. So three
- * replicas count for each block all the time, or two for one that was written in the last moments.
+ * replicas count for each block all the time, or two for one that was written in the last moments. Where
+ * these two would be no quorum, the target has to catch up first (move_catch_up.c).
  *
  * A server that already has other blocks of the file may have closed a recovery for all of them (`closed`
  * is a property of the whole file), including those that arrive only now, and would outrank the servers
@@ -20,42 +21,12 @@
  *
  * A recall ends this, and so does a target without space for moves (credits.c). Whoever begins again finds
  * what was copied. */
-#include "access-server/volume/recovery/copy.h"
-#include "access-server/volume/repair/server_resync.h"
-#include "access-server/volume/repair/work.h"
+#include "access-server/volume/repair/move_fill.h"
+
 #include "common/topology/replica_marks.h"
 
-#define COPIES_FILE 4
-#define PASSES_MAX 8
-#define LITTLE 16      /* if no more blocks than that differ, they are left to the repair after the move */
-#define FAILURES_MAX 16
-#define LACKS_MAX 65536
 #define ANSWER_PATIENCE (5 * NSEC_SEC)
 #define SPACE_WAIT (10 * NSEC_MSEC)
-
-struct target {
-	server_id_t id;
-	uint16_t site;
-	bool listed;              /* from now on its missing blocks are noted in `lacks` */
-	struct stale_map lacks;   /* only bit 0 is used */
-};
-
-struct fill {
-	struct file *f;
-	struct move_plan plan;
-	struct target *target;
-	unsigned targets, at;     /* `at` is the one that is being filled */
-	unsigned pass, failures;
-	bool missed;              /* the latest pass of copies has left out a block */
-	enum setback_cause cause; /* of the latest failure that has a known one */
-	bool strays;              /* the target has blocks that belong there neither now nor after the move */
-	nsec_t progress_at;       /* when a target began, or a copy last succeeded */
-	struct server_resync resync; /* of the target */
-	unsigned next;            /* among the blocks that differ there */
-	struct copy *copies;
-	unsigned running;
-	struct stale_map carried; /* for the release: the marks of the replicas that stay */
-};
 
 static struct fill *fill_of(struct server_resync *s)
 {
@@ -97,12 +68,17 @@ static void drop_copy(struct fill *fill, struct copy *c)
 	copy_free(c);
 }
 
+void fill_drop_copies(struct fill *fill)
+{
+	while (fill->copies)
+		drop_copy(fill, fill->copies);
+}
+
 static void drop_pass(struct fill *fill)
 {
 	server_resync_end(&fill->resync);
 	fill->next = 0;
-	while (fill->copies)
-		drop_copy(fill, fill->copies);
+	fill_drop_copies(fill);
 }
 
 void fill_stop(struct file *f)
@@ -114,6 +90,7 @@ void fill_stop(struct file *f)
 	f->repair.fill = NULL;
 	f->repair.repaired_at = f->v->now; /* the targets keep their copies until this epoch ends */
 	drop_pass(fill);
+	follow_cancel(fill);
 	for (unsigned i = 0; i < fill->targets; i++)
 		stale_fini(&fill->target[i].lacks);
 	stale_fini(&fill->carried);
@@ -128,7 +105,9 @@ bool fill_ready(const struct file *f)
 
 void fill_pause(struct file *f)
 {
-	if (!fill_ready(f))
+	if (fill_ready(f))
+		fill_drop_copies(f->repair.fill);
+	else
 		fill_stop(f);
 }
 
@@ -148,6 +127,8 @@ void fill_peer_down(struct volume *v, server_id_t peer)
 			continue;
 		fill_stop(f);
 		file_settle(f); /* records were kept for its copies */
+		if (f->lease.phase == PHASE_SETTLE)
+			file_wake(f); /* the release may have waited for them */
 		resync_schedule(f, 0);
 	}
 }
@@ -172,16 +153,13 @@ static void on_closed(struct server_resync *s, bool accepted)
 static void close_target(struct fill *fill)
 {
 	for (unsigned i = 0; i < fill->resync.n; i++)
-		if (stale_set(&target(fill)->lacks, fill->resync.differs[i], fill->resync.differs[i], 0) < 0)
-			CHECK(false); /* with one replica in the map this cannot fail */
+		target_lacks(target(fill), fill->resync.differs[i]);
 	server_resync_close(&fill->resync);
 }
 
 /* --- which replica of a block is to go: where a site stands for several, another one for each block --- */
 
-/* True if the block is missing on server `to` and belongs there after the move. Sets *leaves to the replica
- * that `to` takes over, or to an empty slot. */
-static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned *leaves)
+bool fill_brings(const struct fill *fill, uint64_t no, server_id_t to, unsigned *leaves)
 {
 	server_id_t then[SLOTS], now[SLOTS];
 
@@ -195,25 +173,30 @@ static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned
 	return true;
 }
 
+void target_lacks(struct target *t, uint64_t no)
+{
+	if (stale_set(&t->lacks, no, no, 0) < 0)
+		CHECK(false); /* with one replica in the map this cannot fail */
+}
+
 void fill_note_write(struct file *f, uint64_t no)
 {
 	struct fill *fill = f->repair.fill;
 	unsigned leaves;
 
 	for (unsigned i = 0; fill && i < fill->targets; i++)
-		if (fill->target[i].listed && comes(fill, no, fill->target[i].id, &leaves) &&
-		    stale_set(&fill->target[i].lacks, no, no, 0) < 0)
-			CHECK(false);
+		if (fill->target[i].listed && !follows(fill, i) &&
+		    fill_brings(fill, no, fill->target[i].id, &leaves))
+			target_lacks(&fill->target[i], no);
 }
 
 /* --- copying --- */
 
 static void copy_more(struct fill *fill);
 
-static void on_copied(struct copy *c, enum copy_result result)
+void fill_end_copy(struct fill *fill, struct copy *c, enum copy_result result)
 {
 	struct file *f = c->f;
-	struct fill *fill = f->repair.fill;
 
 	repair_note_lost(c);
 	copy_pay(c);
@@ -224,9 +207,18 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (result == COPY_DONE)
 		fill->progress_at = f->v->now;
 	fill->missed |= result != COPY_DONE;
+	for (unsigned i = 0; i < fill->targets && result == COPY_DONE; i++)
+		fill->target[i].installed |= fill->target[i].id == c->into;
 	if (result == COPY_BAD)
 		fill->cause = SETBACK_LOST_PAGE;
 	drop_copy(fill, c);
+}
+
+static void on_copied(struct copy *c, enum copy_result result)
+{
+	struct fill *fill = c->f->repair.fill;
+
+	fill_end_copy(fill, c, result);
 	copy_more(fill);
 }
 
@@ -240,7 +232,8 @@ static unsigned slots_undrained(const struct file *f, const server_id_t server[S
 	return slots;
 }
 
-static bool copy_one(struct fill *fill, uint64_t no)
+bool fill_copy(struct fill *fill, server_id_t to, uint64_t no, enum priority priority,
+               void (*done)(struct copy *c, enum copy_result result))
 {
 	struct file *f = fill->f;
 	unsigned order[SLOTS], n, i = 0, leaves = 0;
@@ -248,7 +241,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	struct copy *c;
 
 	n = replicas_by_nearness(f, no, order, server);
-	if (!comes(fill, no, target(fill)->id, &leaves))
+	if (!fill_brings(fill, no, to, &leaves))
 		return false;
 	while (i < n && order[i] == leaves)
 		i++;
@@ -264,12 +257,12 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	c->no = no;
 	c->from = order[i];
 	c->to = leaves;
-	c->priority = PRIORITY_BACKGROUND;
-	c->into = target(fill)->id;
+	c->priority = priority;
+	c->into = to;
 	c->closed = f->lease.epoch;
 	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << c->to));
 	c->sources = (uint8_t)(fill->failures == 0 ? slots_undrained(f, server) : 0);
-	c->done = on_copied;
+	c->done = done;
 	DL_APPEND(fill->copies, c);
 	fill->running++;
 	copy_start(c);
@@ -277,17 +270,16 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	return true;
 }
 
-/* True if the next block may be copied now. If the target has no space the move fails. */
-static bool space_for_next(struct fill *fill)
+bool fill_has_space(struct fill *fill, server_id_t to, uint64_t no)
 {
 	struct file *f = fill->f;
-	int rc = space_move_check(f->v, target(fill)->id, block_len(f, fill->resync.differs[fill->next]));
+	int rc = space_move_check(f->v, to, block_len(f, no));
 
 	if (rc == 0)
 		resync_schedule(f, SPACE_WAIT);
 	if (rc < 0)
 		fill->failures = FAILURES_MAX;
-	if (rc < 0 && !peer_get(f->v, target(fill)->id)->down)
+	if (rc < 0 && !peer_get(f->v, to)->down)
 		fill->cause = SETBACK_NO_SPACE;
 	return rc > 0;
 }
@@ -323,8 +315,9 @@ static void copy_more(struct fill *fill)
 		return;
 	}
 	while (fill->next < fill->resync.n && fill->running < COPIES_FILE && go_on &&
-	       place_for_next(fill) && space_for_next(fill))
-		if (!copy_one(fill, fill->resync.differs[fill->next++])) {
+	       place_for_next(fill) && fill_has_space(fill, target(fill)->id, fill->resync.differs[fill->next]))
+		if (!fill_copy(fill, target(fill)->id, fill->resync.differs[fill->next++], PRIORITY_BACKGROUND,
+		               on_copied)) {
 			fill->failures++;
 			fill->missed = true;
 		}
@@ -433,7 +426,7 @@ static void compare(struct server_resync *s)
 		    (fill->f->blocks.pinned && b.is_there && b.there.n == 0))
 			lags |= lags_there(fill, b.no);
 		fill->strays = fill->strays || (b.is_there && is_stray(fill, b.no));
-		if (version_eq(b.here, b.there) || !comes(fill, b.no, target(fill)->id, &leaves))
+		if (version_eq(b.here, b.there) || !fill_brings(fill, b.no, target(fill)->id, &leaves))
 			continue;
 		server_resync_differs(s, b.no);
 		old += b.here.epoch < fill->f->lease.epoch;
@@ -515,7 +508,7 @@ static struct fill *begin(struct file *f, const struct move_plan *plan)
 void fill_note_setback(struct file *f)
 {
 	struct fill *fill = f->repair.fill;
-	const server_id_t to = fill && fill->at < fill->targets ? target(fill)->id : 0;
+	const server_id_t to = !fill ? 0 : fill->at < fill->targets ? target(fill)->id : fill->catch_up.behind;
 
 	if (to && fill->cause == SETBACK_LOST_PAGE)
 		setback_move(f, fill->cause, 0);
@@ -539,10 +532,10 @@ enum fill_state fill_run(struct file *f)
 		fill_note_setback(f);
 		return FILL_FAILED;
 	}
-	if (fill->at == fill->targets)
-		return FILL_READY;
 	if ((fill->resync.rpc || fill->failures > 0) && f->v->now > fill->progress_at + ANSWER_PATIENCE)
 		fill_note_setback(f);
+	if (fill->at == fill->targets)
+		return catch_up_run(fill) ? FILL_READY : FILL_RUNS;
 	if (fill->resync.phase == RESYNC_COPY && fill->next < fill->resync.n)
 		copy_more(fill);
 	else if (fill->resync.phase == RESYNC_IDLE)
@@ -587,7 +580,7 @@ static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, 
 		if (i < SLOTS && (fill->plan.fitted ? stale_add(stale, no, no, i, allowed)
 		                                       : stale_set(stale, no, no, i)) < 0)
 			return false;
-		if (!stale_empty(&fill->carried) && move_weakens(f, &fill->plan, stale, no))
+		if (move_weakens(f, &fill->plan, stale, no))
 			return false;
 		if (no == run->last)
 			return true;
@@ -620,6 +613,7 @@ void fill_confirm(struct file *f)
 		return;
 	struct fill *fill = f->repair.fill;
 
+	follow_cancel(fill);
 	stale_fini(&fill->carried);
 	if (move_carries(f, &fill->plan) && !move_carry_marks(f, &fill->plan, &fill->carried))
 		fill_stop(f);
@@ -642,7 +636,7 @@ bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_m
 
 	if (!fill_ready(f) || f->blocks.unclean)
 		return false;
-	CHECK(fill->resync.phase == RESYNC_IDLE && fill->running == 0);
+	CHECK(fill->resync.phase == RESYNC_IDLE && fill->running == 0 && !fill->passed);
 	/* A new place begins without the gaps that replicas had at the old one. But a catalog that may accept
 	 * the release without its move has to hear of the gaps of both places (trap A4). */
 	if (fill->plan.fitted) {

@@ -258,3 +258,23 @@ bool move_weakens(const struct file *f, const struct move_plan *p, const struct 
 			return true;
 	return false;
 }
+
+bool move_needs_block(const struct file *f, const struct move_plan *p, uint64_t no)
+{
+	const struct replica_marks marks = marks_of_map(f->blocks.site, &f->blocks.stale);
+	server_id_t now[SLOTS], then[SLOTS];
+	unsigned stays = 0, current;
+	bool leaves = false;
+
+	if (!p->shared || map_place(f->blocks.map, f->blocks.site, f->ino, no, now) < 0 ||
+	    map_place(p->map, p->site, f->ino, no, then) < 0)
+		return false;
+	current = SLOTS_ALL & ~marks_behind(&marks, no, now);
+	for (unsigned i = 0; i < SLOTS; i++) {
+		if (!(current >> i & 1) || !now[i] || lag_unsynced(f, now[i]))
+			continue;
+		leaves |= slot_of_server(then, now[i]) == SLOTS;
+		stays |= 1u << slot_of_server(then, now[i]);
+	}
+	return leaves && !slots_contain(stays & SLOTS_ALL, quorums_usual((struct map_layout){p->map, p->site}));
+}

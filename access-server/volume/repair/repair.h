@@ -39,6 +39,7 @@ struct vol_repair {
 	} repairs, moving;
 	struct repair *queue; /* files that wait until they may copy, or resync a server */
 	uint64_t copies_ended; /* vol_recovery.copies_ended at the last tick */
+	uint64_t passed_bytes; /* kept by records on their way to the targets of moves (move_follow.c) */
 	struct vol_timer poll;
 	struct session_call call;
 	bool asking;
@@ -109,7 +110,10 @@ void setback_report(const struct volume *v, struct msg_heartbeat *hb);
 bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map); /* vol_move() */
 void move_refused(struct file *f); /* by the catalog: the next release moves nothing */
 void fill_note_write(struct file *f, uint64_t no);
+void fill_note_settled(struct record *r); /* it is about to be freed */
 void fill_peer_down(struct volume *v, server_id_t peer);
+/* In PHASE_SETTLE, without records. True: the release waits for the last copies of a move, and is woken. */
+bool fill_holds_release(struct file *f);
 void fill_confirm(struct file *f); /* before a release: ends the move if a replica that stays lags */
 /* Makes the release carry out the move. `stale` is a copy of the stale map, and becomes what is stale after
  * the move. False: there is nothing to move. */

@@ -65,6 +65,8 @@ MUST_CHECK bool move_carry_marks(const struct file *f, const struct move_plan *p
 /* For a release, whose marks are all in the file's stale map. True if the block would lose a current replica,
  * and have no usual quorum of them by `stale`, the stale map of the new layout. */
 bool move_weakens(const struct file *f, const struct move_plan *p, const struct stale_map *stale, uint64_t no);
+/* True if it would do so unless the move's targets have the block. */
+bool move_needs_block(const struct file *f, const struct move_plan *p, uint64_t no);
 
 /* --- move_fill.c --- */
 enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
@@ -73,7 +75,7 @@ enum fill_state fill_run(struct file *f);
 bool fill_ready(const struct file *f);
 /* It has failed for lack of space, on a server that holds copies for a move by an older map. */
 bool fill_needs_tidying(const struct file *f);
-void fill_note_setback(struct file *f); /* if a target is being filled */
+void fill_note_setback(struct file *f); /* if a target is being filled, or has to catch up */
 
-void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */
+void fill_pause(struct file *f); /* stops it; if it is ready, only its copies, and writes are still noted */
 void fill_stop(struct file *f);

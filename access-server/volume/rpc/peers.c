@@ -429,6 +429,14 @@ static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct seal
 	return false;
 }
 
+bool rpc_awaits(const struct volume *v, uint64_t id)
+{
+	const struct rpc *rpc;
+
+	HASH_FIND(hh, v->rpc.rpcs, &id, sizeof(id), rpc);
+	return rpc != NULL;
+}
+
 /* After a higher seal the rpc stays: the room that started it still points to it, and cancels it when the lease
  * ends. */
 struct sealed rpc_recv(struct volume *v, const struct msg *m)
