@@ -118,7 +118,7 @@ static void on_session(struct cluster *c, const struct msg *m)
 
 	if (m->r_session.status != STATUS_DISK || n->refused == n->life || m->id != n->opening)
 		return; /* or the question came late, from a life that is over */
-	if (!n->may_be_refused && !n->rotted)
+	if (!n->opening_excused && !n->rotted)
 		world_fail(&c->w, "P1: core server %u, which lost nothing, is refused", n->id);
 	node_format_soon(n);
 }
@@ -139,6 +139,7 @@ void check_wire_sent(struct cluster *c, const struct node *from, const struct ms
 	check_returns_sent(c, from, m);
 	if (m->type == MSG_TYPE_op_session && from->id == m->src) {
 		cluster_find(c, m->src)->opening = m->id;
+		cluster_find(c, m->src)->opening_excused = from->may_be_refused;
 	} else if (m->type == MSG_TYPE_heartbeat) {
 		on_heartbeat(c, m);
 	} else if (m->type == MSG_TYPE_r_session) {

@@ -93,6 +93,7 @@ struct node {
 	bool renewing;             /* ... and has given up its files, but may not vote yet */
 	bool began_marked;         /* this process has found its store marked as damaged */
 	uint64_t opening;          /* its last question for a session */
+	bool opening_excused;      /* the disk that it was about may be refused */
 	uint32_t refused;          /* the life in which the catalog refused it */
 	uint32_t restarting;       /* the life that is about to end because its disk failed */
 	uint64_t complete_from;    /* core: told by the catalog */
