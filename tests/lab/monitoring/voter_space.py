@@ -46,8 +46,8 @@ def test(cities):
     expect(not warned(first), "12 % are enough")
     for host in filled.values():
         leave(host, 5)
-    wait_for("a warning of both", lambda: warned(first).keys() == filled.keys(), 60, 0.3)
-    expect(all("has 5 % of its space left" in text for text in warned(first).values()), f"{warned(first)}")
+    wait_for("a warning of both, with 5 %",     # a voter may have looked while the file still grew
+             lambda: {s for s, text in warned(first).items() if "has 5 % of its space left" in text} == filled.keys(), 60, 0.3)
     first.soon_says(METRICS.format(first.address), f'code="{CODE}"')
     wait_for("the mail", lambda: "% of its space left" in "".join(
         host.run("distcloud notify run >/dev/null || true; cat /run/mails") for host in hosts), 120, 0.5)
