@@ -21,6 +21,8 @@ TESTS = [
                  "{bin}/sim --soak {seconds} --snapshots --scenario local"),
     soak_program("sim-more", "the seeds that follow those of make test, in each kind of run",
                  "ctest --test-dir {bin}/.. -R ^sim_.*_more$ --no-tests=error --output-on-failure"),
+    soak_program("sim-planted", "the simulator finds each of its planted bugs",
+                 "ctest --test-dir {bin}/.. -R ^sim_planted_bugs$ --no-tests=error --output-on-failure"),
     soak_program("scenarios", "each scenario of the simulator with 20 new seeds",
                  "{bin}/sim --scenarios --seeds {seed}-{seed20}"),
     soak_program("scenarios-address", "... and with one, under the address sanitizer",

@@ -2,7 +2,7 @@
 
 SHOWN_BY = {
     "all that CI runs": "test-all",
-    "the simulator": "sim sim-dense sim-plain sim-two sim-pairs scenarios",
+    "the simulator": "sim sim-dense sim-plain sim-two sim-pairs sim-planted scenarios",
     "everything together": "story story-rooms",
     "P1": "kill-all power-xfs store store-two-disks four-wiped",
     "P2": "fencing nfs-fencing",
