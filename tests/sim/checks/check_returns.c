@@ -1,5 +1,6 @@
 #include "tests/sim/checks/check_returns.h"
 
+#include "access-server/nfs/fence/away_record.h"
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/wire/release.h"
@@ -141,8 +142,23 @@ static void on_recall(struct cluster *c, const struct node *at, uint64_t ino, un
 	}
 }
 
+/* The server of an NFS client that has returned needs the exact times of the files in that client's note. */
+static void on_bytes(struct cluster *c, const struct node *at, struct span bytes)
+{
+	if (bytes.len % AWAY_FILE_BYTES != 0)
+		return;
+	for (size_t i = 0; i < bytes.len; i += AWAY_FILE_BYTES) {
+		const uint64_t ino = get_u64le(bytes.p + i) & UINT64_MAX >> 1; /* as in struct away_file */
+
+		if (is_clients_file(&c->hist, ino))
+			add_user(&c->returns, at->id, ino);
+	}
+}
+
 void check_returns_arrived(struct cluster *c, const struct node *at, const struct msg *m)
 {
+	if (m->type == MSG_TYPE_r_bytes && m->dst == at->id && at->kind == SERVER_ACCESS)
+		on_bytes(c, at, m->r_bytes.bytes);
 	if (m->type == MSG_TYPE_recall && m->dst == at->id)
 		on_recall(c, at, m->recall.ino, m->recall.what);
 	if (m->type != MSG_TYPE_heartbeat_reply || m->dst != at->id)
