@@ -2,7 +2,7 @@
  *
  * Both servers of a pair may dial. Of two connections of the same two processes the one dialed by
  * the server with the lower id stays; both sides see both, so both choose the same. The other one
- * retires: it sends what it has and is read to its end, nothing is lost. A connection of a new
+ * retires: it sends what it has and is read to its end, unless it stalls. A connection of a new
  * process (`boot`) or a second one dialed by the same side replaces the old one, which is dead,
  * unless its greeting says that it comes for the sake of a certificate or of the local hop: then the old one
  * retires, too. */

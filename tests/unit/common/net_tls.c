@@ -384,6 +384,21 @@ Test(net, tls_comes_changes_and_goes_without_a_lost_frame)
 	cr_assert_eq(a.downs + b.downs + b.bad_payloads, 0);
 }
 
+Test(net, tls_changes_without_a_lost_frame_while_the_old_connection_drains_slowly)
+{
+	const unsigned frames = 100;
+
+	join_both();
+	b.works = 40 * NSEC_MSEC; /* together twice as long as a retired connection may be silent */
+	for (unsigned id = 1; id <= frames; id++)
+		cr_assert_eq(send_to(&a, &b, id, 4096), 0);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 2);
+	use(&a, &keys_a);
+	RUN_UNTIL(b.received == frames);
+	cr_assert_eq(net_peer_cert(b.net, ACCESS)->generation, 2);
+	cr_assert_eq(a.downs + b.downs + b.bad_payloads, 0);
+}
+
 /* --- the local hop --- */
 
 /* They are connected by TCP, at a level without the local hop. */
