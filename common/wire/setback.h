@@ -11,7 +11,7 @@ enum setback_cause {
 	SETBACK_LOST_PAGE, /* a page is bad on every replica that could be asked */
 	SETBACK_NO_SPACE,  /* on that core server */
 	SETBACK_UNREACHED, /* that core server is down, or not connected */
-	SETBACK_REFUSED,   /* it is connected, but copies to it fail or get no answer */
+	SETBACK_REFUSED,   /* it is connected, but copies to it fail, get no answer or fall behind */
 	SETBACK_BEHIND,    /* another replica has to be repaired first, and cannot be */
 	/* Only the leader finds these: */
 	SETBACK_NO_PLACE,  /* no core server could take the replica, or none has space */

@@ -396,8 +396,8 @@
 	  .follows = EFFECT_WAITS, .rank = 9, .seen_by = SEEN_BY_ACCESS, .by_leader = true, \
 	  .only_first = true, .same_subject = true) \
 	X(STALL_REFUSED, "stall-refused", ERROR, PLACEMENT, \
-	  "the {other} of {name} makes no progress: copies to {server} fail", \
-	  "see its log, and check its disk and its network", \
+	  "the {other} of {name} makes no progress: copies to {server} fail or fall behind", \
+	  "see its log, and check its disk and its network; if they are sound, slow the file's writer down", \
 	  .seen_by = SEEN_BY_ACCESS, .by_leader = true, .only_first = true, .follows = EFFECT_COPIES, \
 	  .same_subject = true) \
 	X(STALL_BEHIND, "stall-behind", ERROR, PLACEMENT, \

@@ -8,6 +8,7 @@
 
 #define MIB (1u << 20)
 #define MOVED_WITHIN_MS 40000
+#define NAMED_WITHIN_S 120
 
 void shape_busy_move(struct shape *s)
 {
@@ -74,5 +75,44 @@ void scenario_busy_move(struct cluster *c)
 void scenario_busy_move_lossy(struct cluster *c)
 {
 	(void)move_under_guest(c, true);
+	stage_end(c);
+}
+
+void shape_busy_move_outrun(struct shape *s)
+{
+	shape_busy_move(s);
+	s->cores[1] = 2;
+}
+
+void scenario_busy_move_outrun(struct cluster *c)
+{
+	const struct load_kind kind = {PAGE_BYTES, 1, true, 2, 2 * MIB};
+	const server_id_t target = cluster_core_id(2, 1);
+	struct load *guest;
+	uint64_t map;
+
+	stage_start(c);
+	stage_distances(c, 5 * NSEC_MSEC);
+	guest = load_start(stage_access(c, 1), &kind);
+	stage_wait(c, 2 * NSEC_SEC);
+	map = inode_of(c, guest).fields.map;
+	stage_drain(c, cluster_core_id(2, 0));
+	stage_slow(c, MSG_TYPE_write, 0, target, 20 * NSEC_MSEC);
+	stage_slow(c, MSG_TYPE_install, 0, target, 600 * NSEC_MSEC);
+	for (unsigned s = 0; !stage_has_problem(c, "stall-refused"); s++) {
+		stage_expect(c, s < NAMED_WITHIN_S, "status tells that the move makes no progress");
+		stage_expect(c, inode_of(c, guest).fields.map == map, "the target cannot follow");
+		stage_wait(c, NSEC_SEC);
+		stage_stop_if_failed(c);
+	}
+	stage_expect(c, stage_status_says(c, "fall behind"), "status names the cause");
+	stage_lift(c);
+	for (unsigned ms = 0; inode_of(c, guest).fields.map == map; ms += 100) {
+		stage_expect(c, ms < MOVED_WITHIN_MS, "the file moves once its target can follow");
+		stage_wait(c, 100 * NSEC_MSEC);
+		stage_stop_if_failed(c);
+	}
+	load_stop(guest);
+	load_end(guest, stage_access(c, 2));
 	stage_end(c);
 }
