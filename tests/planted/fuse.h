@@ -19,4 +19,6 @@ enum fs_bug {
 	FS_BUG_TAILS,     /* the kernel's zeros behind its size replace what another site wrote there */
 	FS_BUG_ANSWERED_DONE, /* A17e: a successor drops a writeback that was answered and not carried out */
 	FS_POISON, /* for the test of crash loops: a lookup of "poison" fails a CHECK; also VOLUME_POISON */
+	FS_SLOW_READER,         /* no bug: some threads pause after they have read a write */
+	FS_BUG_READERS_UNASKED, /* a piece of an append does not wait for one that such a thread has */
 };

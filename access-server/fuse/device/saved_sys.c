@@ -196,6 +196,37 @@ int saved_serve_one(struct fs *fs, unsigned reader)
 	return n;
 }
 
+/* The kernel and other threads write the header meanwhile. A request is missed for the instant in which the
+ * kernel has taken it from its queue and has not copied its header yet. */
+[[gnu::no_sanitize_thread]] static bool is_append_to(const void *request, uint64_t node, uint64_t after,
+                                                     uint64_t before)
+{
+	const volatile struct fuse_in_header *in = request;
+	const volatile struct fuse_write_in *write = (const volatile void *)(in + 1);
+	const uint64_t unique = in->unique;
+
+	return unique > after && unique < before && in->opcode == FUSE_WRITE && in->nodeid == node &&
+	       write->flags & O_APPEND;
+}
+
+/* A request has its slot before its reader goes on, so the buffers come first. */
+bool saved_has_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before)
+{
+	struct saved_mount *m = fs->saving.memory;
+	const uint64_t node = node_of_ino(fs, ino);
+	bool found = false;
+
+	for (unsigned i = 0; i < SAVED_READERS && !found; i++)
+		found = __atomic_load_n(&m->reading[i], __ATOMIC_ACQUIRE) &&
+		        is_append_to(m->buffer[i], node, after, before);
+	pthread_mutex_lock(&fs->saving.lock);
+	for (uint64_t i = 0; i < m->slots && !found; i++)
+		found = __atomic_load_n(&m->slot[i].unique, __ATOMIC_ACQUIRE) &&
+		        is_append_to(m->slot[i].head, node, after, before);
+	pthread_mutex_unlock(&fs->saving.lock);
+	return found;
+}
+
 /* --- answering --- */
 
 /* The same holds while the kernel copies an answer, and the out-of-memory killer unmaps private pages even

@@ -90,6 +90,8 @@ uint64_t saved_sum(const struct saved *write); /* of its data when it was read; 
 /* Those that saved_sum() is made of, while the thread that has read the write processes it; otherwise none. */
 struct span saved_page_sums(const struct saved *write);
 void saved_forget_sum(struct saved *write);    /* before its data is changed */
+/* True if an append to the file has left the kernel and is not answered, with a `unique` between these two. */
+bool saved_has_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before);
 void saved_free(struct fs *fs, struct saved *slot);
 void saved_list_free(struct fs *fs, struct saved *slot); /* one that is free already */
 

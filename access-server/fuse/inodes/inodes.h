@@ -66,6 +66,7 @@ struct known {
 	pid_t undo_thread;           /* ... and from whom; 0: not known */
 	struct call *appends;        /* pieces that wait for the one before them */
 	uint64_t append_next;        /* where the last submitted piece ends */
+	uint64_t append_id;          /* ... and the kernel's number of its request */
 	bool appending;              /* a piece is under way */
 	unsigned leftovers;          /* how many invalidations of pages from an earlier lease are under way */
 	struct known *prev, *next;   /* in fs.awake */

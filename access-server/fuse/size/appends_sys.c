@@ -3,13 +3,16 @@
  * A large asynchronous append arrives in pieces that travel at the same time, and several threads read
  * them. Each would go to the end of the file at its moment, so they are put in order first: the kernel
  * gives each piece the place where it expects the one before to end, beginning at the size that it has. No
- * other append of this machine comes between them.
+ * other append of this machine comes between them. That size is not always known, and a reading thread may
+ * pause for long, so a piece also waits while an earlier request is with such a thread.
  *
  * If such a write fails, the kernel cuts the file to the size that it has (fuse_do_truncate()). That looks
  * like an ftruncate through the same handle, and would cut off what other sites have appended meanwhile.
  * It may remove only what the failed write itself has left, which is nothing if somebody else has made or cut
  * the end of the file since. */
 #include "access-server/fuse/fs_internal.h"
+
+#include <fcntl.h>
 
 #include "common/base/clock.h"
 
@@ -20,6 +23,13 @@ static void begin(struct known *k, struct call *c)
 {
 	c->append = k->appending = true;
 	k->append_next = c->req.off + c->req.len;
+	k->append_id = c->req.id;
+}
+
+/* Without O_DIRECT the kernel sends one piece after the other. */
+static bool is_early(const struct known *k, const struct call *c)
+{
+	return c->fi.flags & O_DIRECT && saved_has_append(c->fs, k->ino, k->append_id, c->req.id);
 }
 
 /* One piece at a time is submitted: the volume may carry out a later write first if the earlier one still
@@ -32,7 +42,8 @@ bool append_holds(struct call *c)
 
 	if (!k)
 		return false;
-	if (!k->appending && (!k->size.known || r->off <= MAX(k->size.size, k->append_next))) {
+	if (!k->appending && (!k->size.known || r->off <= MAX(k->size.size, k->append_next)) &&
+	    !is_early(k, c)) {
 		begin(k, c);
 		return false;
 	}
@@ -57,7 +68,7 @@ static void submit_next(struct fs *fs, struct known *k, bool late)
 {
 	struct call *c = first(k);
 
-	if (!c || k->appending || (!late && c->req.off > k->append_next))
+	if (!c || k->appending || (!late && c->req.off > k->append_next) || is_early(k, c))
 		return;
 	DL_DELETE2(k->appends, c, wait_prev, wait_next);
 	fs->appends_held--;

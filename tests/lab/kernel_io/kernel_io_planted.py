@@ -23,6 +23,8 @@ BINDIR, DIRECTORY, *CHOSEN = sys.argv[1:]
 # Linux drops pages by itself when it is told of a newer time: pages that stay are seen by who asks for nothing.
 STAY = ("ways=cached+mapped+direct+uring-direct,span=4096,length=64,kept=4096,unit=8,writers=300,write=100,cut=0,punch=0,"
         "fail=0,tail=0,reopen=0,pause=0,unasked=1000")
+APPENDS = "ways=aio-append-direct,span=8388608,length=4194304,kept=0,writers=1000,write=500,cut=0"
+SLOW_READER = 1 << 13
 
 # Bit of enum fs_bug, how many sites use the file, and what a round is like where a drawn one takes too long.
 FAULTS = {
@@ -32,7 +34,8 @@ FAULTS = {
     "overtaken": (8, 3, "ways=cached+uring+mapped,span=16384,length=4096,kept=4096,unit=4096,writers=1000,write=200,"
                         "cut=0,punch=0,pause=0,tail=0,depth=4"),
     "leftovers": (16, 3, STAY),
-    "pieces": (32, 3, "ways=aio-append-direct,span=8388608,length=4194304,kept=0,writers=1000,write=500,cut=0"),
+    "pieces": (32, 3, APPENDS),
+    "readers": (1 << 14 | SLOW_READER, 3, APPENDS),
     "undo": (64, 3, "ways=aio-direct+append,fail=50,writers=1000,span=65536,length=4096,kept=0,cut=0"),
     "early": (128, 1, "ways=cached+uring+direct+aio-direct-reader,span=16,length=64,kept=0,unit=8,writers=300,write=50,sync=0,"
                       "ask=0,reopen=0,fail=0,cut=0,punch=0,pause=0"),
@@ -50,13 +53,16 @@ def serve_with(cluster, bug):
     cluster.wait_mounted()
 
 
-def find(cluster, name):
-    bug, sites, plan = FAULTS[name]
+def search(cluster, bug, sites, plan, seconds):
     serve_with(cluster, bug)
-    began = time.monotonic()
-    argv = [os.path.join(cluster.bindir, "kernel_io"), "--seed", str(random.randrange(1, 1 << 29)), "--seconds", SECONDS,
+    argv = [os.path.join(cluster.bindir, "kernel_io"), "--seed", str(random.randrange(1, 1 << 29)), "--seconds", seconds,
             "--keep", cluster.root + "-history", "--plan", plan, *map(cluster.mount, cluster.sites[:sites])]
-    done = subprocess.run(argv, stdout=subprocess.PIPE, text=True)
+    return subprocess.run(argv, stdout=subprocess.PIPE, text=True)
+
+
+def find(cluster, name):
+    began = time.monotonic()
+    done = search(cluster, *FAULTS[name], SECONDS)
     if done.returncode != 1:
         raise Failure(f"{name}: kernel_io ended with {done.returncode}, not with a finding:\n{done.stdout}")
     print(f"{name}: found after {time.monotonic() - began:.0f} s: {done.stdout.splitlines()[0]}", flush=True)
@@ -67,6 +73,8 @@ def test(cluster):
     cluster.wait_healthy()
     for name in CHOSEN or FAULTS:
         find(cluster, name)
+    if "readers" in (CHOSEN or FAULTS) and (done := search(cluster, SLOW_READER, 3, APPENDS, "40")).returncode:
+        raise Failure(f"with slow readers and no fault, kernel_io ended with {done.returncode}:\n{done.stdout}")
 
 
 if __name__ == "__main__":
