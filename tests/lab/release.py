@@ -6,7 +6,7 @@ SHOWN_BY = {
     "everything together": "story story-rooms",
     "P1": "kill-all power-xfs store store-two-disks four-wiped",
     "P2": "fencing nfs-fencing",
-    "P3": "kernel-io kernel-io-6.1 posix-random size-seen",
+    "P3": "kernel-io kernel-io-6.1 kernel-io-planted posix-random size-seen",
     "P4": "kill-all async-commit",
     "P5": "kernel-io-partitions nfs-outage-site",
     "P6": "kill-one four-reboots rooms-link hung-relay-pairs",

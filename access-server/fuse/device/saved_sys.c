@@ -7,7 +7,9 @@
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "access-server/fuse/device/caller.h"
 #include "common/base/hash.h"
 #include "common/base/mem.h"
 #include "common/ledger/write_sum.h"
@@ -89,6 +91,14 @@ static struct iobuf *write_buffer(struct fs *fs, uint32_t bytes)
 	return b;
 }
 
+/* The later pieces of an asynchronous append wait for this one, and may have all memory (appends_sys.c). */
+static bool may_wait_for_memory(const struct fuse_in_header *in)
+{
+	const struct fuse_write_in *write = (const void *)(in + 1);
+
+	return in->opcode == FUSE_WRITE && !(write->flags & O_APPEND && write->flags & O_DIRECT);
+}
+
 static struct saved_sum *sum_in(const struct saved *write)
 {
 	return (struct saved_sum *)((uintptr_t)write->head + WRITE_HEAD_BYTES);
@@ -150,8 +160,8 @@ struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in)
 	    in->opcode == FUSE_INTERRUPT)
 		return NULL;
 	if (in->len > head_len) {
-		rest = write ? write_buffer(fs, in->len - head_len)
-		             : iobuf_new_shared_reserve(in->len - head_len);
+		rest = may_wait_for_memory(in) ? write_buffer(fs, in->len - head_len)
+		                               : iobuf_new_shared_reserve(in->len - head_len);
 		memcpy(rest->data, (const uint8_t *)in + head_len, in->len - head_len);
 	}
 	slot = slot_take(&fs->saving);
@@ -173,6 +183,7 @@ void saved_prepare(struct fs *fs, unsigned reader)
 {
 	uint8_t *buffer = fs->saving.memory->buffer[reader];
 
+	__atomic_store_n(&fs->saving.thread[reader], gettid(), __ATOMIC_RELAXED);
 	(void)mlock(buffer, SAVED_READER_BYTES);
 	memset(buffer, 0, SAVED_READER_BYTES);
 }
@@ -196,33 +207,50 @@ int saved_serve_one(struct fs *fs, unsigned reader)
 	return n;
 }
 
-/* The kernel and other threads write the header meanwhile. A request is missed for the instant in which the
- * kernel has taken it from its queue and has not copied its header yet. */
-[[gnu::no_sanitize_thread]] static bool is_append_to(const void *request, uint64_t node, uint64_t after,
-                                                     uint64_t before)
+struct append_range {
+	uint64_t node, after, before;
+};
+
+/* The kernel and other threads write these headers meanwhile. */
+[[gnu::no_sanitize_thread]] static uint64_t unique_of(const void *request)
+{
+	return ((const volatile struct fuse_in_header *)request)->unique;
+}
+
+[[gnu::no_sanitize_thread]] static bool is_append_in(const void *request, const struct append_range *r)
 {
 	const volatile struct fuse_in_header *in = request;
 	const volatile struct fuse_write_in *write = (const volatile void *)(in + 1);
 	const uint64_t unique = in->unique;
 
-	return unique > after && unique < before && in->opcode == FUSE_WRITE && in->nodeid == node &&
+	return unique > r->after && unique < r->before && in->opcode == FUSE_WRITE && in->nodeid == r->node &&
 	       write->flags & O_APPEND;
 }
 
-/* A request has its slot before its reader goes on, so the buffers come first. */
-bool saved_has_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before)
+/* A thread that runs may have taken a request from the kernel's queue, and not have its header yet. */
+static bool reader_may_have(const struct saving *s, unsigned reader, const struct append_range *r)
 {
+	const void *request = s->memory->buffer[reader];
+
+	if (!__atomic_load_n(&s->memory->reading[reader], __ATOMIC_ACQUIRE) || unique_of(request) > r->before)
+		return false;
+	return caller_runnable(__atomic_load_n(&s->thread[reader], __ATOMIC_RELAXED)) ||
+	       is_append_in(request, r);
+}
+
+/* A request has its slot before its reader goes on, so the buffers come first. */
+bool saved_may_have_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before)
+{
+	const struct append_range r = {node_of_ino(fs, ino), after, before};
 	struct saved_mount *m = fs->saving.memory;
-	const uint64_t node = node_of_ino(fs, ino);
 	bool found = false;
 
-	for (unsigned i = 0; i < SAVED_READERS && !found; i++)
-		found = __atomic_load_n(&m->reading[i], __ATOMIC_ACQUIRE) &&
-		        is_append_to(m->buffer[i], node, after, before);
+	for (unsigned i = 1; i <= fs->threads && !found; i++)
+		found = reader_may_have(&fs->saving, i, &r);
 	pthread_mutex_lock(&fs->saving.lock);
 	for (uint64_t i = 0; i < m->slots && !found; i++)
 		found = __atomic_load_n(&m->slot[i].unique, __ATOMIC_ACQUIRE) &&
-		        is_append_to(m->slot[i].head, node, after, before);
+		        is_append_in(m->slot[i].head, &r);
 	pthread_mutex_unlock(&fs->saving.lock);
 	return found;
 }

@@ -35,6 +35,7 @@ struct saving {
 	uint32_t *free;              /* slots */
 	unsigned free_n, free_capacity;
 	unsigned readers;            /* buffers that threads have taken; atomic */
+	pid_t thread[SAVED_READERS]; /* that reads into each; atomic */
 };
 
 /* inherit_sys.c */
@@ -90,8 +91,8 @@ uint64_t saved_sum(const struct saved *write); /* of its data when it was read; 
 /* Those that saved_sum() is made of, while the thread that has read the write processes it; otherwise none. */
 struct span saved_page_sums(const struct saved *write);
 void saved_forget_sum(struct saved *write);    /* before its data is changed */
-/* True if an append to the file has left the kernel and is not answered, with a `unique` between these two. */
-bool saved_has_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before);
+/* False if no append to the file has left the kernel and is unanswered, with a `unique` between these two. */
+bool saved_may_have_append(struct fs *fs, uint64_t ino, uint64_t after, uint64_t before);
 void saved_free(struct fs *fs, struct saved *slot);
 void saved_list_free(struct fs *fs, struct saved *slot); /* one that is free already */
 

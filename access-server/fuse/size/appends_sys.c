@@ -3,8 +3,8 @@
  * A large asynchronous append arrives in pieces that travel at the same time, and several threads read
  * them. Each would go to the end of the file at its moment, so they are put in order first: the kernel
  * gives each piece the place where it expects the one before to end, beginning at the size that it has. No
- * other append of this machine comes between them. That size is not always known, and a reading thread may
- * pause for long, so a piece also waits while an earlier request is with such a thread.
+ * other append of this machine comes between them. If that size is not known, or a piece has waited long, it
+ * goes once no reading thread can have an earlier one.
  *
  * If such a write fails, the kernel cuts the file to the size that it has (fuse_do_truncate()). That looks
  * like an ftruncate through the same handle, and would cut off what other sites have appended meanwhile.
@@ -29,7 +29,7 @@ static void begin(struct known *k, struct call *c)
 /* Without O_DIRECT the kernel sends one piece after the other. */
 static bool is_early(const struct known *k, const struct call *c)
 {
-	return c->fi.flags & O_DIRECT && saved_has_append(c->fs, k->ino, k->append_id, c->req.id);
+	return c->fi.flags & O_DIRECT && saved_may_have_append(c->fs, k->ino, k->append_id, c->req.id);
 }
 
 /* One piece at a time is submitted: the volume may carry out a later write first if the earlier one still
@@ -42,8 +42,7 @@ bool append_holds(struct call *c)
 
 	if (!k)
 		return false;
-	if (!k->appending && (!k->size.known || r->off <= MAX(k->size.size, k->append_next)) &&
-	    !is_early(k, c)) {
+	if (!k->appending && (k->size.known ? r->off <= MAX(k->size.size, k->append_next) : !is_early(k, c))) {
 		begin(k, c);
 		return false;
 	}
@@ -58,17 +57,17 @@ static struct call *first(const struct known *k)
 	struct call *c, *least = k->appends;
 
 	DL_FOREACH2(k->appends, c, wait_next)
-		if (c->req.off < least->req.off)
+		if (c->req.id < least->req.id)
 			least = c;
 	return least;
 }
 
-/* `late`: the missing piece before it is not waited for any longer. */
+/* `late`: its place may be right after all, so it only waits for a piece that has left the kernel. */
 static void submit_next(struct fs *fs, struct known *k, bool late)
 {
 	struct call *c = first(k);
 
-	if (!c || k->appending || (!late && c->req.off > k->append_next) || is_early(k, c))
+	if (!c || k->appending || (late ? is_early(k, c) : c->req.off > k->append_next))
 		return;
 	DL_DELETE2(k->appends, c, wait_prev, wait_next);
 	fs->appends_held--;

@@ -6,14 +6,18 @@ usage: kernel_io_planted.py BINDIR DIRECTORY [FAULT...]
 SECONDS (default 900): the time for each; most take less than a minute.
 """
 
+import mmap
 import os
 import random
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
 from lab import folders  # noqa: F401
+from lab.posix.posix_aio import PWRITE, submit
+from lab.posix.posix_calls import MIB, Opened
 import cluster as lab
 from cluster import Cluster, Failure, main_guard
 
@@ -68,13 +72,37 @@ def find(cluster, name):
     print(f"{name}: found after {time.monotonic() - began:.0f} s: {done.stdout.splitlines()[0]}", flush=True)
 
 
+def append_beyond_memory(cluster):
+    """Pieces that wait for an earlier one have all buffer memory, and that one needs some too."""
+    server, size = cluster.of("access")[0], 256 * MIB
+    server.options["memory"] = "128MiB"
+    server.write_config()
+    serve_with(cluster, 0)
+    path = f"{cluster.mount(cluster.sites[0])}/appended"
+    with Opened(path, os.O_WRONLY | os.O_APPEND | os.O_DIRECT | os.O_CREAT) as fd, ThreadPoolExecutor() as pool:
+        try:
+            written = pool.submit(submit, fd, PWRITE, mmap.mmap(-1, size), 0).result(60)
+        except TimeoutError:
+            server.stop()
+            raise Failure("an append that is larger than the server's memory hangs") from None
+    if written != size:
+        raise Failure(f"an append that is larger than the server's memory returns {written}")
+
+
+def slow_readers(cluster):
+    done = search(cluster, SLOW_READER, 3, APPENDS, "40")
+    if done.returncode:
+        raise Failure(f"with slow readers and no fault, kernel_io ended with {done.returncode}:\n{done.stdout}")
+
+
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
     for name in CHOSEN or FAULTS:
         find(cluster, name)
-    if "readers" in (CHOSEN or FAULTS) and (done := search(cluster, SLOW_READER, 3, APPENDS, "40")).returncode:
-        raise Failure(f"with slow readers and no fault, kernel_io ended with {done.returncode}:\n{done.stdout}")
+    if "readers" in (CHOSEN or FAULTS):
+        slow_readers(cluster)
+        append_beyond_memory(cluster)
 
 
 if __name__ == "__main__":
