@@ -38,6 +38,8 @@ def owners_of_volumes(cluster: Cluster) -> Iterator[int]:
     for node in cluster.members:
         try:
             for storage in cluster.first.get(f"/nodes/{node}/storage", "--enabled", 1):
+                if not storage["enabled"]:   # --enabled also lists those that are only for other nodes
+                    continue
                 if storage["storage"] in shared or not re.search("images|rootdir|backup", storage["content"]):
                     continue
                 content = cluster.first.get(f"/nodes/{node}/storage/{storage['storage']}/content")
