@@ -184,6 +184,9 @@ def efi_and_tpm(f: Fixture, front_end: str) -> None:
     guest.run("snapshot", "blank")
     guest.start()
     wait_for("the firmware to write both", are_written, 300)
+    # swtpm 0.10 enlarges its file when it first ends. If a migration ends it, the next one fails, on any file system.
+    guest.stop()
+    guest.start()
     for target in (f.cluster.nodes[1], f.node) if len(f.cluster.nodes) > 1 else ():
         guest.task("POST", "/migrate", target=target.name, online=1)
         guest.node = target
