@@ -7,7 +7,7 @@ dc_library(dc_fuse
 	invalidate/deleted_inodes_sys.c invalidate/invalidate_sys.c invalidate/moved_dirs_sys.c
 	invalidate/notifier_sys.c invalidate/recalls_sys.c
 	size/appends_sys.c size/kernel_size.c size/newest_attrs.c size/page_tails_sys.c size/size_pending_sys.c
-	size/size_uv.c size/stat_helper_sys.c
+	size/failed_writes_sys.c size/size_uv.c size/stat_helper_sys.c
 	pages/leaseless_sys.c pages/next_read.c pages/pages_sys.c pages/remote_read_sys.c
 	requests/call_sys.c requests/copy_range_sys.c requests/dirents_sys.c requests/ioctl_sys.c
 	requests/ops_data_sys.c requests/ops_sys.c requests/reply_sys.c

@@ -72,6 +72,7 @@ struct fs {
 	struct sizes sizes;
 	unsigned appends_held;       /* how many pieces wait, in all of known.appends */
 	nsec_t appends_until;
+	nsec_t appends_pause;        /* ... and how long that is after the last look */
 	unsigned watched;            /* how many calls have call.watched set */
 	unsigned leaving;            /* how many have call.leaving set */
 	nsec_t watch_at;

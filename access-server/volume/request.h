@@ -36,7 +36,7 @@ enum vol_flags {
 	VOL_F_READ_FOLLOWS = 1 << 15, /* GETATTR: a READ of the file comes next (see `prefetch`) */
 	VOL_F_NEEDS_LEASE = 1 << 18,  /* READ: the data will be reused without revalidation, as by mmap(2) */
 	VOL_F_UNDO = 1 << 16,         /* SETATTR of the size: roll back a failed extending write. Truncates */
-	                              /* only if the file still has the size `len` */
+	                              /* only if the file still has the size `len`; otherwise -EINTR */
 	VOL_F_PASSIVE = 1 << 21,      /* LOOKUP, GETATTR: an absent writer keeps its session and its file, */
 	                              /* and the answer may be `inexact` */
 

@@ -158,7 +158,7 @@ struct row_directory {
 };
 
 /* A write has failed, and the kernel is about to cut off what it has left
- * (access-server/fuse/size/appends_sys.c). */
+ * (access-server/fuse/size/failed_writes_sys.c). Only earlier releases read the sizes. */
 struct row_undo {
 	uint64_t ino, handle, size, kernel_size, written_to;
 };

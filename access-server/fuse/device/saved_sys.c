@@ -96,7 +96,8 @@ static bool may_wait_for_memory(const struct fuse_in_header *in)
 {
 	const struct fuse_write_in *write = (const void *)(in + 1);
 
-	return in->opcode == FUSE_WRITE && !(write->flags & O_APPEND && write->flags & O_DIRECT);
+	return in->opcode == FUSE_WRITE &&
+	       !(write->flags & O_APPEND && write->write_flags & FUSE_WRITE_LOCKOWNER);
 }
 
 static struct saved_sum *sum_in(const struct saved *write)

@@ -47,8 +47,7 @@ struct inherited {
 	nsec_t careful_until, marked_until;
 	nsec_t remount_at;           /* forget_sys.c: the earliest time for that, */
 	bool remount_due;            /* ... which a deleted inode waits for */
-	struct row_undo *undo;       /* appends_sys.c: the last one, */
-	nsec_t undo_until;           /* ... and until when it is expected */
+	struct row_undo *undo;       /* failed_writes_sys.c: the last one */
 };
 
 /* serving_uv.c. On the loop: */
@@ -102,4 +101,4 @@ bool inherit_blame(struct fs *fs, bool blame); /* as fs_inherit() */
 void inherit_begin(struct fs *fs, bool careful);
 nsec_t inherit_watch(struct fs *fs, nsec_t now);
 void writebacks_inherit(struct fs *fs);
-void appends_inherit(struct fs *fs);
+void failed_writes_inherit(struct fs *fs);

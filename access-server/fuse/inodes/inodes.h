@@ -57,16 +57,20 @@ struct known {
 	struct invalidation *recall; /* recalls_sys.c: the invalidation for the recall that is under way */
 	nsec_t cached_at;            /* the last answer to these; 0: no pages are cached */
 	bool emptying;
-	struct pieces {              /* appends_sys.c: of the last write past the cache */
-		uint64_t handle, off, end;
-		uint64_t written_to; /* by those that did not fail, where they went; 0: none */
-	} pieces;
-	uint64_t undo, undo_size;    /* handle of a failed write, and the size that the kernel will cut to */
-	nsec_t undo_until;           /* until when such a cut is expected, */
-	pid_t undo_thread;           /* ... and from whom; 0: not known */
+	struct write_run {           /* failed_writes_sys.c: ascending writes past the cache */
+		uint64_t handle;
+		uint64_t id, end;    /* the kernel's number of the last one, where that ends, */
+		pid_t thread;        /* ... and its caller; 0: not known */
+		uint64_t written_from, written_to; /* a range that they have filled; 0, 0: none */
+		uint64_t first_id;
+		uint32_t shrinks;    /* kernel_size.shrinks when that one arrived */
+		bool shared;         /* somebody else may have written since */
+		bool failed;         /* the kernel may be about to cut the file */
+	} run;
 	struct call *appends;        /* pieces that wait for the one before them */
 	uint64_t append_next;        /* where the last submitted piece ends */
 	uint64_t append_id;          /* ... and the kernel's number of its request */
+	uint32_t append_shrinks;     /* `append_next` counts while kernel_size.shrinks is this */
 	bool appending;              /* a piece is under way */
 	unsigned leftovers;          /* how many invalidations of pages from an earlier lease are under way */
 	struct known *prev, *next;   /* in fs.awake */
@@ -88,6 +92,7 @@ uint32_t known_generation(struct fs *fs, const struct msg_r_inode *a);
 void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups);
 void known_free(struct fs *fs);
 struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does not know it */
+struct known *known_if_awake(struct fs *fs, uint64_t ino); /* neither wakes nor adopts it */
 bool known_has(void *ctx, uint64_t ino);               /* as front_ops.has_inode */
 nsec_t known_watch(struct fs *fs, nsec_t now);         /* lets some rest; when to call it again */
 

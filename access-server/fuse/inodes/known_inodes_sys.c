@@ -87,11 +87,18 @@ static struct known *adopt(struct fs *fs, uint64_t ino)
 	return k;
 }
 
-struct known *known_find(struct fs *fs, uint64_t ino)
+struct known *known_if_awake(struct fs *fs, uint64_t ino)
 {
 	struct known *k;
 
 	HASH_FIND(hh, fs->known, &ino, sizeof(ino), k);
+	return k;
+}
+
+struct known *known_find(struct fs *fs, uint64_t ino)
+{
+	struct known *k = known_if_awake(fs, ino);
+
 	if (!k)
 		k = wake(fs, ino);
 	if (!k)
@@ -205,7 +212,7 @@ static bool is_quiet(const struct fs *fs, const struct known *k)
 		return false;
 	if (k->recall || k->emptying || k->leftovers || k->tails.list || k->deleted || k->lookups > UINT32_MAX)
 		return false;
-	if (k->dead || k->generation)
+	if (k->dead || k->generation || k->run.failed)
 		return false;
 	/* An older answer could still come, and must not replace what the kernel was told since. */
 	return !fs->calls || fs->calls->number > k->newest.told;

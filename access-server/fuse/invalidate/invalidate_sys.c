@@ -279,6 +279,8 @@ static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, u
 	struct known *k = off != VOL_ATTRIBUTES_ONLY ? known_find(fs, ino) : NULL;
 
 	*in = (struct invalidation){.fs = fs, .ino = ino, .off = off, .len = len, .cookie = cookie};
+	if (k)
+		k->run.shared = true;
 	if (k && fs->inherited.dropping) { /* the predecessor may have been about to drop some of these pages */
 		in->leftover = true;
 		leftover_begins(k);

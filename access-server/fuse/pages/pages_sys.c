@@ -170,8 +170,8 @@ bool pages_hold(struct call *c)
 		return r->rc == 0 && hold_reader(c, k);
 	if (c->cached)
 		end(c);
-	if (writes && append_written(c))
-		return true;
+	if (writes)
+		append_written(c, k);
 	return c->cached ? hold_overtaken(c) : hold_uncached(c, k);
 }
 

@@ -114,6 +114,7 @@ static void on_done(struct vol_req *req)
 		req->rc = -EIO;
 	if (req->privs_cleared)
 		drop_attributes(c->fs, req->ino); /* after a write the kernel would go on with the old mode */
+	failed_writes_done(c);
 	taking_limits(c);
 	held = tails_hold(c);
 	if (pages_hold(c) || held)
@@ -159,7 +160,7 @@ static void deliver_call(struct letter *letter)
 	tails_begin(c);
 	if (call_is_writeback(c))
 		writeback_begin(c);
-	append_undo(c);
+	failed_writes_begin(c);
 	if (writeback_holds(c) || append_holds(c))
 		vol_park(c->fs->volume, &c->req, WAIT_ORDER);
 	else

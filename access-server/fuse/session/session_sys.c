@@ -307,7 +307,7 @@ static void take_over(struct fs *fs)
 {
 	inherit_prepare(fs);
 	writebacks_inherit(fs);
-	appends_inherit(fs);
+	failed_writes_inherit(fs);
 	fs->inherited.dropping = true;
 }
 

@@ -22,6 +22,9 @@ struct kernel_size {
 	uint64_t set;     /* a sleeping caller that changed attributes will set it to that, */
 	bool sets;        /* ... if this is true */
 	bool known;
+	bool bounded;     /* since kernel_size_narrow() it has had no size ... */
+	uint64_t least, most; /* ... outside these */
+	uint32_t shrinks; /* counts the times that it may have taken a smaller one */
 	uint32_t callers; /* counts the callers of both kinds */
 };
 
@@ -42,6 +45,13 @@ void kernel_size_short(struct kernel_size *k, uint64_t end);
 void kernel_size_awake(struct kernel_size *k, uint32_t callers);
 /* An asker has seen that the kernel has this size. */
 void kernel_size_seen(struct kernel_size *k, uint64_t size);
+/* The kernel may have ignored writes that were answered. */
+void kernel_size_doubted(struct kernel_size *k);
+/* The bounds of all sizes that the kernel may have had. They are narrowed to the present size if that is
+ * certain. */
+uint64_t kernel_size_least(const struct kernel_size *k);
+uint64_t kernel_size_most(const struct kernel_size *k);
+void kernel_size_narrow(struct kernel_size *k);
 /* True if no sleeping caller would change this size. */
 bool kernel_size_stays(const struct kernel_size *k, uint64_t size);
 /* True if the kernel has this size for certain, whatever else is on its way to it. */

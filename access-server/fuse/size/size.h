@@ -34,8 +34,6 @@ void size_changed(struct call *c);               /* a call was answered */
 /* For a GETATTR or LOOKUP of a file that the kernel knows. True: it will be answered when the kernel has the
  * size. */
 bool size_holds(struct call *c);
-/* The same for any call, with the size in `a`. */
-bool size_awaits(struct call *c, const struct msg_r_inode *a);
 /* To be called for attributes that go to the kernel; replaces them by newer ones. */
 void size_told(struct call *c, struct msg_r_inode *a);
 void size_introduce(struct call *c, struct msg_r_inode *a); /* the same, and the kernel counts a lookup */
@@ -44,8 +42,6 @@ bool size_corrected(struct call *c); /* the GETATTR of an open is done; true: th
 /* A write was answered, and the kernel believes that it ended there. */
 void size_written(struct call *c, uint64_t end);
 void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */
-/* An asker need not wait for the lock of the inode, but does. */
-void size_unlocked(struct fs *fs, uint64_t ino);
 /* Has an asker take the inode's lock; tails_locked() follows, with `number`. False: there is no asker. */
 bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number);
 
@@ -57,8 +53,10 @@ void taking_limits(struct call *c);              /* it is about to be answered *
 /* appends_sys.c, on the loop. */
 /* True if an earlier piece is missing: it will be submitted later. */
 bool append_holds(struct call *c);
-bool append_written(struct call *c);             /* a WRITE is done; true: it will be answered later */
-/* A call arrived, perhaps the kernel's way to undo a failed write. */
-void append_undo(struct call *c);
+void append_written(struct call *c, struct known *k); /* a WRITE is done */
 void append_reset(struct known *k);              /* earlier pieces say nothing about the next one */
 nsec_t appends_watch(struct fs *fs, nsec_t now);
+
+/* failed_writes_sys.c, on the loop. */
+void failed_writes_begin(struct call *c); /* a call arrived, perhaps the kernel's way to undo a failed write */
+void failed_writes_done(struct call *c);  /* the volume is done with it */

@@ -62,11 +62,8 @@ static struct question *find(struct fs *fs, uint64_t ino)
 
 static void finish(struct fs *fs, struct question *q)
 {
-	struct known *k = known_find(fs, q->ino);
 	struct call *c, *next;
 
-	if (k)
-		k->undo_size = q->attr.size; /* to this the kernel cuts after a failed write */
 	HASH_DEL(fs->sizes.questions, q);
 	DL_FOREACH_SAFE2(q->waiting, c, next, wait_next) {
 		if (!q->inexact || c->req.op == VOL_LOOKUP) {
@@ -167,14 +164,6 @@ void size_pages_dropped(struct fs *fs, uint64_t ino)
 		step(fs, q);
 }
 
-void size_unlocked(struct fs *fs, uint64_t ino)
-{
-	struct question *q = find(fs, ino);
-
-	if (q && q->asked)
-		ask(fs, q, false);
-}
-
 bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number)
 {
 	struct asked a = {.ino = ino, .what = ASK_LOCK, .callers = number};
@@ -183,21 +172,7 @@ bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number)
 	return to >= 0 && send(to, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof(a);
 }
 
-/* When a caller takes a new size, the kernel drops pages behind it, but perhaps much later than it set the
- * size. Until then others would see zeros. So lookups wait as well, and the kernel gets new sizes through
- * askers only. */
-bool size_holds(struct call *c)
-{
-	const struct vol_req *r = &c->req;
-	struct known *k = r->inexact ? known_find(c->fs, r->ino) : NULL;
-
-	if (k)
-		known_set_origin(k, ORIGIN_PASSIVE);
-	return (r->op == VOL_GETATTR || r->op == VOL_LOOKUP) && r->rc == 0 && S_ISREG(r->attr.mode) &&
-	       !is_asker(c->fs, c->thread) && size_awaits(c, &r->attr);
-}
-
-bool size_awaits(struct call *c, const struct msg_r_inode *a)
+static bool size_awaits(struct call *c, const struct msg_r_inode *a)
 {
 	struct fs *fs = c->fs;
 	struct known *k = known_find(fs, a->ino);
@@ -225,6 +200,20 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a)
 	DL_APPEND2(q->waiting, c, wait_prev, wait_next);
 	step(fs, q);
 	return true;
+}
+
+/* When a caller takes a new size, the kernel drops pages behind it, but perhaps much later than it set the
+ * size. Until then others would see zeros. So lookups wait as well, and the kernel gets new sizes through
+ * askers only. */
+bool size_holds(struct call *c)
+{
+	const struct vol_req *r = &c->req;
+	struct known *k = r->inexact ? known_find(c->fs, r->ino) : NULL;
+
+	if (k)
+		known_set_origin(k, ORIGIN_PASSIVE);
+	return (r->op == VOL_GETATTR || r->op == VOL_LOOKUP) && r->rc == 0 && S_ISREG(r->attr.mode) &&
+	       !is_asker(c->fs, c->thread) && size_awaits(c, &r->attr);
 }
 
 /* --- what askers ask --- */

@@ -84,7 +84,7 @@ bool truncate_try(struct file *f, struct vol_req *req)
 	cache_filled(f, req);
 	req->size_before = f->inode.current.size;
 	if (undo_is_late(f, req)) {
-		setattr_after_truncate(f, req, 0);
+		setattr_after_truncate(f, req, size == f->inode.current.size ? 0 : -EINTR);
 		return true;
 	}
 	if (size < f->inode.current.size) {

@@ -25,6 +25,7 @@ const struct way ways[] = {
     {"aio-direct-reader", O_RDONLY | O_DIRECT, ENGINE_AIO},
     {"direct-synced", O_RDWR | O_DIRECT | O_DSYNC, ENGINE_CALLS},
     {"append-synced", O_RDWR | O_APPEND | O_SYNC, ENGINE_CALLS},
+    {"aio-append", O_RDWR | O_APPEND, ENGINE_AIO},
 };
 const unsigned ways_count = ARRAY_LEN(ways);
 

@@ -27,7 +27,7 @@ BINDIR, DIRECTORY, *CHOSEN = sys.argv[1:]
 # Linux drops pages by itself when it is told of a newer time: pages that stay are seen by who asks for nothing.
 STAY = ("ways=cached+mapped+direct+uring-direct,span=4096,length=64,kept=4096,unit=8,writers=300,write=100,cut=0,punch=0,"
         "fail=0,tail=0,reopen=0,pause=0,unasked=1000")
-APPENDS = "ways=aio-append-direct,span=8388608,length=4194304,kept=0,writers=1000,write=500,cut=0"
+APPENDS = "ways=aio-append-direct+aio-append,span=8388608,length=4194304,kept=0,writers=1000,write=500,cut=0"
 SLOW_READER = 1 << 13
 
 # Bit of enum fs_bug, how many sites use the file, and what a round is like where a drawn one takes too long.
@@ -72,14 +72,14 @@ def find(cluster, name):
     print(f"{name}: found after {time.monotonic() - began:.0f} s: {done.stdout.splitlines()[0]}", flush=True)
 
 
-def append_beyond_memory(cluster):
+def append_beyond_memory(cluster, flags):
     """Pieces that wait for an earlier one have all buffer memory, and that one needs some too."""
     server, size = cluster.of("access")[0], 256 * MIB
     server.options["memory"] = "128MiB"
     server.write_config()
     serve_with(cluster, 0)
     path = f"{cluster.mount(cluster.sites[0])}/appended"
-    with Opened(path, os.O_WRONLY | os.O_APPEND | os.O_DIRECT | os.O_CREAT) as fd, ThreadPoolExecutor() as pool:
+    with Opened(path, os.O_WRONLY | os.O_APPEND | flags | os.O_CREAT) as fd, ThreadPoolExecutor() as pool:
         try:
             written = pool.submit(submit, fd, PWRITE, mmap.mmap(-1, size), 0).result(60)
         except TimeoutError:
@@ -102,7 +102,8 @@ def test(cluster):
         find(cluster, name)
     if "readers" in (CHOSEN or FAULTS):
         slow_readers(cluster)
-        append_beyond_memory(cluster)
+        append_beyond_memory(cluster, os.O_DIRECT)
+        append_beyond_memory(cluster, 0)
 
 
 if __name__ == "__main__":

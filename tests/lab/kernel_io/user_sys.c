@@ -26,6 +26,7 @@ struct user {
 	uint64_t mapped; /* bytes that a mapping covers */
 	uint8_t *data;   /* HANDLE_DEPTH_MAX buffers of `room` bytes */
 	size_t room;
+	bool write_failed; /* since its last truncate */
 };
 
 static uint64_t below(struct user *u, uint64_t n)
@@ -295,6 +296,9 @@ static void cut_claimed(struct user *u)
 	struct io_call *c = begin(u, IO_CUT, to, 0);
 	int rc = ftruncate(handle_fd(u->h), (off_t)to);
 
+	if (rc < 0 && errno == EINTR && u->write_failed) /* it was taken for the kernel's */
+		rc = ftruncate(handle_fd(u->h), (off_t)to);
+	u->write_failed = false;
 	end(c, rc < 0 ? -errno : 0);
 	if (rc < 0)
 		trouble(u, "ftruncate", to, 0, c->result);
@@ -475,8 +479,10 @@ static void step(struct user *u)
 		punch(u, ALIGN_DOWN(off, u->plan->unit), ALIGN_UP(len, u->plan->unit));
 		break;
 	case ACT_FAIL:
-		if (u->way->flags & O_DIRECT && !(way_appends(u->way)))
+		if (u->way->flags & O_DIRECT && !(way_appends(u->way))) {
 			write_some(u, FILE_BYTES_MAX, 512, 1);
+			u->write_failed = true;
+		}
 		break;
 	case ACT_BLIND:
 		store_blindly(u);

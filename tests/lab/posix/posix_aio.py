@@ -57,6 +57,59 @@ def asynchronous_write_fails(a, b):
         expect("cut by the program itself", os.stat(f"{b}/f").st_size, PAGE)
 
 
+def part_of_a_write_fails(a, b):
+    """A later piece fails, or the only one is short. The file is longer, but the kernel cuts to its old size."""
+    for name, size in (("pieces", MIB), ("short", PAGE)):
+        write(f"{a}/{name}", bytes(PAGE))
+        with Opened(f"{a}/{name}", os.O_RDWR | os.O_DIRECT) as fd:
+            os.fstat(fd)
+            append(f"{b}/{name}", b"b" * PAGE)
+            result = submit(fd, PWRITE, mmap.mmap(-1, 3 * size), LARGEST - size)
+            expect("a write across the largest size ends there, or fails", result <= size, True)
+        with Opened(f"{b}/{name}", os.O_RDONLY) as fd:
+            expect(f"{name}: what another site had appended", os.pread(fd, 4, PAGE), b"bbbb")
+        os.unlink(f"{a}/{name}")
+
+
+def file_is_written_anew(a, b):
+    """Another site has replaced this handle's bytes by as many of its own."""
+    with Opened(f"{a}/f", os.O_RDWR | os.O_DIRECT | os.O_CREAT) as fd:
+        os.pwrite(fd, mmap.mmap(-1, PAGE), 0)
+        os.truncate(f"{b}/f", 0)
+        os.fstat(fd)
+        append(f"{b}/f", b"b" * PAGE)
+        expect("a write behind the largest size", submit(fd, PWRITE, mmap.mmap(-1, PAGE), LARGEST), -errno.EFBIG)
+        expect("the size elsewhere", os.stat(f"{b}/f").st_size, PAGE)
+
+
+def failed_write_is_rolled_back(a, b):
+    """By the kernel or by the program, if that removes only its own bytes."""
+    size = LARGEST - MIB
+    with Opened(f"{a}/f", os.O_RDWR | os.O_DIRECT | os.O_CREAT) as fd:
+        os.ftruncate(fd, size)
+        expect("a write across the largest size", submit(fd, PWRITE, mmap.mmap(-1, 3 * MIB), size), -errno.EFBIG)
+        expect("the size after the kernel's truncate", os.stat(f"{b}/f").st_size, size)
+        expect("a write up to the largest size", os.pwrite(fd, mmap.mmap(-1, MIB), size), MIB)
+        expect("the next write", libc.pwrite(fd, b"a", 1, ctypes.c_long(LARGEST)), -1)
+        expect("the program's truncate", libc.ftruncate(fd, ctypes.c_long(size)), 0)
+        expect("the size after it", os.stat(f"{b}/f").st_size, size)
+    os.unlink(f"{a}/f")
+
+
+def truncate_may_be_the_kernels(a, b):
+    """A program's truncate is not left out silently. After a write through the page cache, no question for
+    security.capability comes before it, by which it would differ from the kernel's."""
+    with Opened(f"{a}/f", os.O_RDWR | os.O_DIRECT | os.O_CREAT) as fd, Opened(f"{a}/f", os.O_WRONLY) as cached:
+        os.write(cached, bytes(PAGE))
+        append(f"{b}/f", b"b" * PAGE)
+        expect("a write behind the largest size", libc.pwrite(fd, b"a", 1, ctypes.c_long(LARGEST)), -1)
+        if libc.ftruncate(fd, ctypes.c_long(PAGE)) < 0:
+            expect("the truncate's error", ctypes.get_errno(), errno.EINTR)
+            expect("the size after it", os.stat(f"{b}/f").st_size, 2 * PAGE)
+            expect("the same call again", libc.ftruncate(fd, ctypes.c_long(PAGE)), 0)
+        expect("the size after a truncate that succeeded", os.stat(f"{b}/f").st_size, PAGE)
+
+
 def asynchronous_append(a, b):
     """More than the kernel hands over at once stays in one piece, and in order."""
     size, rounds = 4 * MIB, 12
@@ -71,4 +124,5 @@ def asynchronous_append(a, b):
     expect("pages elsewhere that are not in order", wrong[:4], [])
 
 
-CALLS = [asynchronous_read, asynchronous_write_fails, asynchronous_append]
+CALLS = [asynchronous_read, asynchronous_write_fails, part_of_a_write_fails, file_is_written_anew,
+         failed_write_is_rolled_back, truncate_may_be_the_kernels, asynchronous_append]

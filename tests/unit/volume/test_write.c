@@ -321,8 +321,8 @@ Test(volume_write, an_undo_never_makes_a_file_longer)
 	undo->len = 552;
 	again(undo);
 	settle();
-	cr_assert_eq(rc_of(undo), 0);
-	cr_assert_eq(undo->attr.size, 0);
+	cr_assert_eq(rc_of(undo), -EINTR);
+	cr_assert_eq(op(VOL_GETATTR, undo->handle)->attr.size, 0);
 }
 
 /* P3: it would return zeros that never were in the file, before the kernel has dropped what it has there. */
