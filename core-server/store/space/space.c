@@ -103,7 +103,9 @@ void space_replay_done(struct store *s)
 	holes_rebuild(s);
 	s->space.surplus = surplus_pages(s);
 	(void)!kv_hold(s->kv, space_index_need(s, 0)); /* as far as the file system allows */
-	(void)grow_data(s, space_kept_back(s));        /* may fail if others have filled the file system */
+	/* A replay over a part of a checkpoint may need places for pages that had one. */
+	if (!grow_data(s, space_kept_back(s)))
+		(void)grow_data(s, 0); /* may fail if others have filled the file system */
 }
 
 /* --- reservations --- */

@@ -118,6 +118,14 @@ Test(store_crash, keeps_every_snapshot_on_a_bad_disk)
 	}
 }
 
+/* The file system has room for the pages that the replay needs, but not for the whole reserve. */
+Test(store_crash, finds_places_after_a_replay_over_a_part_of_a_checkpoint)
+{
+	const struct crash_options o = {.rounds = 4, .snapshots = true, .full_disk = true};
+
+	cr_assert_eq(broken(484811785, 1, o), 0);
+}
+
 Test(store_crash, keeps_every_snapshot_if_cut_off_at_every_operation)
 {
 	unsigned operations = 0, compared = 0;
