@@ -707,6 +707,10 @@ void scenario_follow_full(struct cluster *c)
 		stage_wait(c, 500 * NSEC_MSEC);
 	}
 	stage_expect(c, !lives_in(c, new), "the home does not follow to a full disk");
+	/* So far the file would fit there, if that space were not promised to the writer. */
+	core_unfill(stage_core(c, site[2], 0));
+	for (unsigned n = 0; n < BLOCKS; n++)
+		stage_expect(c, stage_write(b, FILE, n * BLOCK_UNITS, BLOCK_UNITS, true) == 0, "write");
 	stage_expect(c, !move(c, old, new), "P8: nor does an operator move it there");
 	for (uint16_t s = 1; s <= c->shape.sites; s++)
 		core_unfill(stage_core(c, s, 0));
