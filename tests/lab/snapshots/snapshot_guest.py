@@ -47,6 +47,8 @@ def install(tree):
     for path in [*FILES, *libraries, shares, "/etc/passwd", "/etc/group"]:
         os.makedirs(tree + os.path.dirname(path), exist_ok=True)
         shutil.copy(path, tree + path)
+    for path in libraries:      # the guest has no ld.so.conf, which may name those of another compiler
+        os.symlink(path, f"{tree}/usr/lib/{os.path.basename(path)}")
     for name in ("dev", "proc", "log", "tmp", "usr/share/zoneinfo"):
         os.makedirs(f"{tree}/{name}")
     os.chmod(f"{tree}/tmp", 0o1777)
