@@ -313,7 +313,7 @@ void scenario_s4_move(struct cluster *c)
 
 	shots_write(a, 1, 0, 20);
 	shots_need(c, stage_close(a, 1) == 0 && mover_look(c), "close");
-	stage_wait(c, 200 * NSEC_MSEC); /* the copy's source may be the replica that the sync did not wait for */
+	stage_wait(c, 200 * NSEC_MSEC); /* the copy may come from the replica that the sync left behind */
 	from = c->hist.file[1].site[1];
 	to = mover_spare(c, 1);
 	stage_drop(c, MSG_TYPE_q_files, cluster_core_id(to, 0), 0);
