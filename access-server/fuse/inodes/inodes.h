@@ -64,9 +64,10 @@ struct known {
 		uint64_t written_from, written_to; /* a range that they have filled; 0, 0: none */
 		uint64_t first_id;
 		uint32_t shrinks;    /* kernel_size.shrinks when that one arrived */
-		bool shared;         /* somebody else may have written since */
+		uint32_t foreign;    /* ... and `foreign_changes` */
 		bool failed;         /* the kernel may be about to cut the file */
 	} run;
+	uint32_t foreign_changes;    /* counts the times that somebody else may have written */
 	struct call *appends;        /* pieces that wait for the one before them */
 	uint64_t append_next;        /* where the last submitted piece ends */
 	uint64_t append_id;          /* ... and the kernel's number of its request */

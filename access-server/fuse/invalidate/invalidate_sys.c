@@ -280,7 +280,7 @@ static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, u
 
 	*in = (struct invalidation){.fs = fs, .ino = ino, .off = off, .len = len, .cookie = cookie};
 	if (k)
-		k->run.shared = true;
+		k->foreign_changes++;
 	if (k && fs->inherited.dropping) { /* the predecessor may have been about to drop some of these pages */
 		in->leftover = true;
 		leftover_begins(k);

@@ -55,7 +55,8 @@ void failed_writes_inherit(struct fs *fs)
 	struct known *k = row ? known_find(fs, row->ino) : NULL;
 
 	if (k)
-		k->run = (struct write_run){.handle = row->handle, .shared = true, .failed = true};
+		k->run = (struct write_run){
+			.handle = row->handle, .foreign = k->foreign_changes - 1, .failed = true};
 }
 
 /* Several threads read requests, so only the kernel's numbers say which one is later. */
@@ -67,7 +68,10 @@ static void write_arrived(struct call *c, struct known *k)
 		return;
 	if (r->handle != k->run.handle || r->off < k->run.end) {
 		forget(c->fs, k);
-		k->run = (struct write_run){.handle = r->handle, .first_id = r->id, .shrinks = k->size.shrinks};
+		k->run = (struct write_run){.handle = r->handle,
+		                            .first_id = r->id,
+		                            .shrinks = k->size.shrinks,
+		                            .foreign = k->foreign_changes};
 		kernel_size_narrow(&k->size);
 	}
 	k->run.id = r->id;
@@ -101,7 +105,8 @@ static bool is_suspect(const struct call *c, const struct known *k)
 /* Once the file has become shorter, the kernel's size may lie within a write that has succeeded. */
 static bool cuts_own_bytes(const struct known *k, uint64_t size)
 {
-	return size >= k->run.written_from && !k->run.shared && k->run.shrinks == k->size.shrinks;
+	return size >= k->run.written_from && k->run.foreign == k->foreign_changes &&
+	       k->run.shrinks == k->size.shrinks;
 }
 
 /* The kernel holds the inode's lock until it has cut, so no other truncate comes before. */
