@@ -41,11 +41,14 @@ static bool kernel_waits(struct fs *fs, uint64_t unique)
 	return rc == 0 || rc == -EINVAL;
 }
 
+static const struct fuse_write_in *write_of(const struct saved *slot)
+{
+	return (const void *)(header_of(slot) + 1);
+}
+
 static bool is_writeback(const struct saved *slot)
 {
-	const struct fuse_write_in *w = (const void *)(header_of(slot) + 1);
-
-	return header_of(slot)->opcode == FUSE_WRITE && w->write_flags & FUSE_WRITE_CACHE;
+	return header_of(slot)->opcode == FUSE_WRITE && write_of(slot)->write_flags & FUSE_WRITE_CACHE;
 }
 
 /* --- finding them --- */
@@ -118,6 +121,8 @@ static bool refuse_marked(struct fs *fs)
 	          h->unique, h->opcode, h->nodeid, h->pid);
 	if (is_writeback(in->request[i]))
 		vol_fail_writers(fs->volume, h->nodeid);
+	else if (h->opcode == FUSE_WRITE && write_of(in->request[i])->write_flags & FUSE_WRITE_LOCKOWNER)
+		failed_writes_refused(fs, h->nodeid, fh_handle(write_of(in->request[i])->fh));
 	(void)answer_error(fs, h->unique, EIO);
 	saved_free(fs, in->request[i]);
 	in->request[i] = in->request[--in->n];

@@ -47,7 +47,6 @@ struct inherited {
 	nsec_t careful_until, marked_until;
 	nsec_t remount_at;           /* forget_sys.c: the earliest time for that, */
 	bool remount_due;            /* ... which a deleted inode waits for */
-	struct row_undo *undo;       /* failed_writes_sys.c: the last one */
 };
 
 /* serving_uv.c. On the loop: */

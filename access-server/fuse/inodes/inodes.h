@@ -67,6 +67,7 @@ struct known {
 		uint32_t foreign;    /* ... and `foreign_changes` */
 		bool failed;         /* the kernel may be about to cut the file */
 	} run;
+	struct row_undo *undo;       /* ... and its failure, for a successor */
 	uint32_t foreign_changes;    /* counts the times that somebody else may have written */
 	struct call *appends;        /* pieces that wait for the one before them */
 	uint64_t append_next;        /* where the last submitted piece ends */

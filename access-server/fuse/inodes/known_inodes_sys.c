@@ -188,6 +188,7 @@ void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups)
 		k->lookups = 1;
 	if (k->lookups)
 		return;
+	failed_writes_forget(fs, k);
 	free_known(fs, k);
 	fs->stats.inodes_known--;
 	writeback_forget(fs, ino);
@@ -212,7 +213,7 @@ static bool is_quiet(const struct fs *fs, const struct known *k)
 		return false;
 	if (k->recall || k->emptying || k->leftovers || k->tails.list || k->deleted || k->lookups > UINT32_MAX)
 		return false;
-	if (k->dead || k->generation || k->run.failed)
+	if (k->dead || k->generation || k->undo)
 		return false;
 	/* An older answer could still come, and must not replace what the kernel was told since. */
 	return !fs->calls || fs->calls->number > k->newest.told;

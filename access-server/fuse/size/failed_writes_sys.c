@@ -16,17 +16,11 @@ static bool bypasses_cache(const struct call *c)
 	return c->req.op == VOL_WRITE && !c->cached && !call_is_writeback(c);
 }
 
-static bool is_kept(const struct fs *fs, uint64_t ino)
-{
-	return fs->inherited.undo && fs->inherited.undo->ino == ino;
-}
-
-/* Only the last one outlives the server. */
-static void keep(struct fs *fs, const struct known *k)
+static void keep(struct fs *fs, struct known *k)
 {
 	const struct row_undo row = {k->ino, k->run.handle, kernel_size_least(&k->size), k->size.size, 0};
 
-	fs->inherited.undo = ledger_replace(fs->config.ledger, fs->inherited.undo, ROW_UNDO, &row, sizeof(row));
+	k->undo = ledger_replace(fs->config.ledger, k->undo, ROW_UNDO, &row, sizeof(row));
 	ledger_commit(fs->config.ledger);
 }
 
@@ -38,25 +32,46 @@ static void failure_is_over(struct known *k)
 	k->run.failed = false;
 }
 
-static void forget(struct fs *fs, struct known *k)
+void failed_writes_forget(struct fs *fs, struct known *k)
 {
 	failure_is_over(k);
-	if (!is_kept(fs, k->ino))
+	if (!k->undo)
 		return;
-	ledger_drop(fs->config.ledger, fs->inherited.undo);
+	ledger_drop(fs->config.ledger, k->undo);
 	ledger_commit(fs->config.ledger);
-	fs->inherited.undo = NULL;
+	k->undo = NULL;
+}
+
+static void inherit_failure(struct known *k, uint64_t handle)
+{
+	k->run = (struct write_run){.handle = handle, .foreign = k->foreign_changes - 1, .failed = true};
 }
 
 void failed_writes_inherit(struct fs *fs)
 {
 	const struct ledger_rows rows = ledger_inherited(fs->config.ledger, ROW_UNDO);
-	const struct row_undo *row = fs->inherited.undo = rows.n ? rows.row[0] : NULL;
-	struct known *k = row ? known_find(fs, row->ino) : NULL;
 
-	if (k)
-		k->run = (struct write_run){
-			.handle = row->handle, .foreign = k->foreign_changes - 1, .failed = true};
+	for (size_t i = 0; i < rows.n; i++) {
+		struct row_undo *row = rows.row[i];
+		struct known *k = known_find(fs, row->ino);
+
+		/* An earlier release drops only the oldest row, so a file may have two. */
+		ledger_drop(fs->config.ledger, k ? k->undo : row);
+		if (!k)
+			continue;
+		k->undo = row;
+		inherit_failure(k, row->handle);
+	}
+}
+
+void failed_writes_refused(struct fs *fs, uint64_t ino, uint64_t handle)
+{
+	struct known *k = known_find(fs, ino);
+
+	if (!k)
+		return;
+	inherit_failure(k, handle);
+	keep(fs, k);
 }
 
 /* Several threads read requests, so only the kernel's numbers say which one is later. */
@@ -67,7 +82,7 @@ static void write_arrived(struct call *c, struct known *k)
 	if (r->id < k->run.id)
 		return;
 	if (r->handle != k->run.handle || r->off < k->run.end) {
-		forget(c->fs, k);
+		failed_writes_forget(c->fs, k);
 		k->run = (struct write_run){.handle = r->handle,
 		                            .first_id = r->id,
 		                            .shrinks = k->size.shrinks,
@@ -85,10 +100,10 @@ static bool may_be_older(const struct call *c, const struct known *k)
 	return c->req.flags & VOL_F_RESUBMITTED && k->run.failed && k->run.id == 0;
 }
 
-/* The call has the inode's lock, so the writes before it have returned. */
+/* The call has the inode's lock, or closes the handle, so the writes before it have returned. */
 static void end_run(struct fs *fs, struct known *k)
 {
-	forget(fs, k);
+	failed_writes_forget(fs, k);
 	k->run.end = UINT64_MAX;
 }
 
@@ -140,10 +155,10 @@ void failed_writes_begin(struct call *c)
 		write_arrived(c, k);
 	else if (r->op == VOL_SETATTR && r->valid & VOL_ATTR_SIZE)
 		truncate_arrived(c, k);
-	else if (r->op == VOL_FALLOCATE)
+	else if (r->op == VOL_FALLOCATE || (r->op == VOL_CLOSE && r->handle == k->run.handle))
 		end_run(c->fs, k);
 	else if (!k->run.failed || shows_return(c, k))
-		forget(c->fs, k);
+		failed_writes_forget(c->fs, k);
 }
 
 /* An append that went elsewhere than the kernel believes does not count, unless it follows a failed piece:

@@ -60,3 +60,5 @@ nsec_t appends_watch(struct fs *fs, nsec_t now);
 /* failed_writes_sys.c, on the loop. */
 void failed_writes_begin(struct call *c); /* a call arrived, perhaps the kernel's way to undo a failed write */
 void failed_writes_done(struct call *c);  /* the volume is done with it */
+void failed_writes_refused(struct fs *fs, uint64_t ino, uint64_t handle); /* before it fails without a call */
+void failed_writes_forget(struct fs *fs, struct known *k);                /* no truncate can follow */

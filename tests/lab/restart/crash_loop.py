@@ -9,6 +9,7 @@ usage: crash_loop.py BINDIR DIRECTORY [slow]        slow: also with servers that
 """
 
 import contextlib
+import ctypes
 import errno
 import mmap
 import os
@@ -18,7 +19,8 @@ import sys
 import time
 
 sys.path.insert(0, os.path.realpath(f"{__file__}/../../.."))
-from lab.posix.posix_calls import expect, fails, read, write, write_back
+from lab.posix import posix_aio
+from lab.posix.posix_calls import Opened, expect, fails, libc, read, write, write_back
 from lab.restart.successors import install, kill, log_of, logs, reload, says, stats
 import workload
 from cluster import Cluster, Failure, main_guard, name_of, wait_for
@@ -100,6 +102,43 @@ def poisoned_write(server):
     except OSError:
         pass
     expect("the file, opened again", read(path), b"before")
+
+
+def opened_before_an_append(stack, server, name):
+    """The kernel knows one page, and another site appends a second."""
+    write(f"{server.mount}/{name}", bytes(PAGE))
+    fd = stack.enter_context(Opened(f"{server.mount}/{name}", os.O_RDWR | os.O_DIRECT))
+    os.fstat(fd)
+    posix_aio.append(elsewhere(server, name), b"b" * PAGE)
+    return fd
+
+
+def elsewhere(server, name):
+    return f"{server.cluster.of('access')[1].mount}/{name}"
+
+
+def poisoned_asynchronous_write(server):
+    """The kernel then truncates to the size that it knows."""
+    poison = mmap.mmap(-1, 6)
+    poison[:] = b"poison"
+    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:     # the handle's close may fail
+        fd = opened_before_an_append(stack, server, "appended")
+        result = posix_aio.submit(fd, posix_aio.PWRITE, poison, 2 * PAGE)
+    expect("an asynchronous write that crashes the server", result, -errno.EIO)
+    expect("what another site had appended", read(elsewhere(server, "appended"))[PAGE:], b"b" * PAGE)
+
+
+def failed_writes_of_two_files(server):
+    """A successor takes the next truncate of each for the kernel's."""
+    with contextlib.ExitStack() as stack:
+        fds = {name: opened_before_an_append(stack, server, name) for name in ("first", "second")}
+        for fd in fds.values():
+            expect("a write behind the largest size", libc.pwrite(fd, b"a", 1, ctypes.c_long(posix_aio.LARGEST)), -1)
+        expect("a reload", reload(server), "")
+        for name, fd in fds.items():
+            expect(f"the truncate of the {name} file", libc.ftruncate(fd, ctypes.c_long(PAGE)), -1)
+            expect("its error", ctypes.get_errno(), errno.EINTR)
+            expect("the size after it", os.stat(elsewhere(server, name)).st_size, 2 * PAGE)
 
 
 def wake(pid):
@@ -189,7 +228,8 @@ def test(cluster):
     bystander = workload.Writer(1, f"{server.mount}/bystander")
     bystander.start()
     slow = (slow_starts, reload_while_starting) if "slow" in sys.argv[3:] else ()
-    for case in (bad_configuration, bad_programs, poisoned_lookup, poisoned_write, *slow):
+    for case in (failed_writes_of_two_files, bad_configuration, bad_programs, poisoned_lookup, poisoned_write,
+                 poisoned_asynchronous_write, *slow):
         case(server)
         count = bystander.count()
         wait_for(f"the bystander after {case.__name__}", lambda: bystander.count() > count + 3 or bystander.error)
