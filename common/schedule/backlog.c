@@ -63,18 +63,24 @@ void backlog_flushed(struct backlog *b, uint64_t bytes, nsec_t now)
 {
 	CHECK(bytes <= b->unflushed);
 	b->unflushed -= bytes;
-	if (backlog_outruns(b))
+	if (backlog_outruns(b)) {
 		count(b, bytes, now);
+		b->counted += bytes;
+	}
 	if (b->unflushed == 0 && b->idled < PATIENCE)
 		b->idled -= MIN(b->idled, 2 * (now - b->busy_since));
 }
 
-void backlog_settled(struct backlog *b, uint64_t bytes, nsec_t now)
+/* When a replica becomes stale, all that it lacks settles at once. That is no rate. */
+void backlog_settled(struct backlog *b, uint64_t bytes, bool on_all, nsec_t now)
 {
+	const uint64_t counted = MIN(bytes, b->counted);
+
 	CHECK(bytes <= b->unsettled - b->unflushed);
 	b->unsettled -= bytes;
+	b->counted -= counted;
 	if (!backlog_outruns(b))
-		count(b, bytes, now);
+		count(b, on_all ? bytes : bytes - counted, now);
 }
 
 void backlog_all_answered(struct backlog *b, uint64_t least)

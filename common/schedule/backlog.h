@@ -12,6 +12,7 @@ struct backlog {               /* read-only outside backlog.c */
 	uint64_t unsettled;        /* bytes, of which ... */
 	uint64_t unflushed;
 	struct meter done;         /* bytes that ceased to count */
+	uint64_t counted;          /* unsettled bytes that were added to `done` when they were flushed */
 	bool replica_down;
 	nsec_t horizon;
 	nsec_t busy_since;         /* when `unflushed` rose from 0 */
@@ -37,6 +38,7 @@ bool backlog_outruns(const struct backlog *b); /* the third replica is not waite
 
 void backlog_added(struct backlog *b, uint64_t bytes, nsec_t now);
 void backlog_flushed(struct backlog *b, uint64_t bytes, nsec_t now);
-void backlog_settled(struct backlog *b, uint64_t bytes, nsec_t now); /* flushed ones */
+/* Flushed bytes. Without `on_all`, a stale replica lacks them. */
+void backlog_settled(struct backlog *b, uint64_t bytes, bool on_all, nsec_t now);
 /* All three replicas have acknowledged something. `least` as above. */
 void backlog_all_answered(struct backlog *b, uint64_t least);

@@ -26,7 +26,7 @@ static struct outcome write_for_5_s(uint64_t second, uint64_t third, nsec_t rtt)
 		for (; flushed < added && flush_at[flushed] <= now; flushed++)
 			backlog_flushed(&b, MIB, now);
 		for (; third && settled < flushed && settle_at[settled] <= now; settled++) {
-			backlog_settled(&b, MIB, now);
+			backlog_settled(&b, MIB, true, now);
 			backlog_all_answered(&b, LEAST);
 		}
 		for (; backlog_wait(&b, &ask, now) == 0; added++) {
@@ -78,4 +78,25 @@ Test(backlog, does_not_wait_for_one_that_crawls_or_is_dead)
 		cr_expect_geq(out.mib_s, 85, "%" PRIu64 " MiB/s beside %" PRIu64, out.mib_s, third);
 		cr_expect_leq(out.unflushed, 55);
 	}
+}
+
+/* P6: the next flush would have to send all of that. */
+Test(backlog, does_not_grow_by_what_a_stale_replica_lacked)
+{
+	struct backlog_ask ask = {.bytes = MIB, .least = LEAST, .rtt = 10 * NSEC_MSEC, .replica_down = true};
+	struct backlog b = {0};
+	nsec_t now = NSEC_SEC;
+
+	for (; now < 4 * NSEC_SEC; now += NSEC_SEC / 12) {
+		cr_assert_eq(backlog_wait(&b, &ask, now), 0);
+		backlog_added(&b, MIB, now);
+		backlog_flushed(&b, MIB, now);
+	}
+	ask.replica_down = false;
+	cr_assert_neq(backlog_wait(&b, &ask, now), 0);
+	while (b.unsettled > 0)
+		backlog_settled(&b, MIB, false, now);
+	while (backlog_wait(&b, &ask, now) == 0)
+		backlog_added(&b, MIB, now);
+	cr_expect_leq(b.unflushed, 7 * MIB);
 }
