@@ -100,4 +100,4 @@ bool inherit_blame(struct fs *fs, bool blame); /* as fs_inherit() */
 void inherit_begin(struct fs *fs, bool careful);
 nsec_t inherit_watch(struct fs *fs, nsec_t now);
 void writebacks_inherit(struct fs *fs);
-void failed_writes_inherit(struct fs *fs);
+void failed_writes_inherit(struct fs *fs); /* once the volume has its handles */

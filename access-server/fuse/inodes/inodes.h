@@ -66,6 +66,7 @@ struct known {
 		uint32_t shrinks;    /* kernel_size.shrinks when that one arrived */
 		uint32_t foreign;    /* ... and `foreign_changes` */
 		bool failed;         /* the kernel may be about to cut the file */
+		bool shared;         /* ... also for an inherited write through another handle */
 	} run;
 	struct row_undo *undo;       /* ... and its failure, for a successor */
 	uint32_t foreign_changes;    /* counts the times that somebody else may have written */

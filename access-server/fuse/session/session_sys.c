@@ -307,14 +307,15 @@ static void take_over(struct fs *fs)
 {
 	inherit_prepare(fs);
 	writebacks_inherit(fs);
-	failed_writes_inherit(fs);
 	fs->inherited.dropping = true;
 }
 
 bool fs_inherit(struct fs *fs, bool blame)
 {
-	const bool blamed = inherit_blame(fs, blame);
+	bool blamed;
 
+	failed_writes_inherit(fs);
+	blamed = inherit_blame(fs, blame);
 	fs->inherited.dropping = false;
 	return blamed;
 }

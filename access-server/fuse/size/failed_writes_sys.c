@@ -53,9 +53,9 @@ void failed_writes_inherit(struct fs *fs)
 
 	for (size_t i = 0; i < rows.n; i++) {
 		struct row_undo *row = rows.row[i];
-		struct known *k = known_find(fs, row->ino);
+		struct known *k = vol_handle_writes(fs->volume, row->handle) ? known_find(fs, row->ino) : NULL;
 
-		/* An earlier release drops only the oldest row, so a file may have two. */
+		/* An earlier release drops only the oldest row, so others may be out of date. */
 		ledger_drop(fs->config.ledger, k ? k->undo : row);
 		if (!k)
 			continue;
@@ -151,11 +151,13 @@ void failed_writes_begin(struct call *c)
 
 	if (!k)
 		return;
-	if (bypasses_cache(c) && !may_be_older(c, k))
+	if (bypasses_cache(c) && may_be_older(c, k))
+		k->run.shared |= r->handle != k->run.handle;
+	else if (bypasses_cache(c))
 		write_arrived(c, k);
 	else if (r->op == VOL_SETATTR && r->valid & VOL_ATTR_SIZE)
 		truncate_arrived(c, k);
-	else if (r->op == VOL_FALLOCATE || (r->op == VOL_CLOSE && r->handle == k->run.handle))
+	else if (r->op == VOL_FALLOCATE || (r->op == VOL_CLOSE && r->handle == k->run.handle && !k->run.shared))
 		end_run(c->fs, k);
 	else if (!k->run.failed || shows_return(c, k))
 		failed_writes_forget(c->fs, k);
