@@ -107,6 +107,9 @@ def make_initramfs(tree, scratch, init=INIT, wanted=MODULES, files=()):
     for path in files:
         os.makedirs(root + os.path.dirname(path), exist_ok=True)
         shutil.copy(path, root + path)
+        if ".so." in os.path.basename(path) and not path.startswith(("/lib", "/usr/lib")):    # it has no ld.so.conf
+            os.makedirs(f"{root}/usr/lib", exist_ok=True)
+            os.symlink(path, f"{root}/usr/lib/{os.path.basename(path)}")
     for name in APPLETS:
         os.symlink("busybox", f"{root}/bin/{name}")
     with open(f"{root}/init", "w") as f:
