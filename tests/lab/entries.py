@@ -8,7 +8,7 @@ thread     `make test-all`, with the thread sanitizer
 soak       `make soak`
 
 Lists are words with blanks between them. In `words` and `env`, {bin} and {dir} stand for the programs and the test's own
-directory; the soak also fills in {seed}, {seed20} (19 more) and {seconds}."""
+directory; the soak also fills in {seed}, {seed3} (two more), {seed20} (19 more) and {seconds}."""
 
 import dataclasses
 

@@ -103,7 +103,7 @@ def faults():
     scripts = {path for path, tree in trees.items() if is_script(path, tree)}
     tests = load(f"{LAB}/registry.py", search=[f"{ROOT}/tests"])[0]["TESTS"]
     yield from check_lists(tests, scripts)
-    filled = {"bin": f"{BUILD}/bin", "dir": f"{BUILD}/lab/scripts", "seed": 1, "seed20": 20, "seconds": 1}
+    filled = {"bin": f"{BUILD}/bin", "dir": f"{BUILD}/lab/scripts", "seed": 1, "seed3": 3, "seed20": 20, "seconds": 1}
     words = {f"{LAB}/{test.script}": test.words.format(**filled).split() for test in tests if test.script}
     for path, tree in trees.items():
         yield from ((path, fault) for fault in check_file(path, tree, scripts, words.get(path, ())))
