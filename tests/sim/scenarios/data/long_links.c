@@ -12,7 +12,8 @@
 #define READ_BYTES (MIB / 4)
 #define THINK (20 * 1000)      /* between two reads */
 #define PERIOD (8 * NSEC_SEC) /* each begins with a drain of the connections' windows */
-#define RAMP_TRIPS_MAX 160
+#define RAMP_TRIPS_MAX 60
+#define MEASURED_TRIPS 48 /* writes settle in bursts of several round trips */
 
 struct link {
 	uint64_t rate; /* bytes a second */
@@ -86,19 +87,6 @@ static uint64_t written_share(struct cluster *c, const struct link *l, struct lo
 	return 100 * (accepted - MIN(accepted, after.buffered_bytes)) / (trips * bytes_per_trip(l));
 }
 
-/* While the windows open, acknowledgements come in bursts, and the rate swings far around the link's. */
-static void await_steady_rate(struct cluster *c, const struct link *l, struct load *copy)
-{
-	unsigned trips = 0;
-
-	for (unsigned steady = 0; steady < 3 && trips < RAMP_TRIPS_MAX; trips += 4) {
-		const uint64_t percent = written_share(c, l, copy, 4);
-
-		steady = percent >= 90 && percent <= 110 ? steady + 1 : 0;
-	}
-	world_trace(&c->w, "long link: the ramp has taken %u round trips", trips);
-}
-
 static uint64_t reserved_at(struct cluster *c, unsigned site)
 {
 	struct store_space space;
@@ -116,8 +104,10 @@ void scenario_long_link(struct cluster *c)
 	begin(c);
 	limit_links(c, l);
 	copy = load_start(stage_access(c, 1), &kind);
-	await_steady_rate(c, l, copy);
-	expect_share(c, l, written_share(c, l, copy, 8), 90, "a writer");
+	for (unsigned trips = 0; trips < RAMP_TRIPS_MAX && written_share(c, l, copy, 4) < 90;)
+		trips += 4; /* a single round trip can have a burst of acknowledgements */
+	stage_wait(c, MEASURED_TRIPS / 2 * l->rtt); /* the windows still grow */
+	expect_share(c, l, written_share(c, l, copy, MEASURED_TRIPS), 90, "a writer");
 	load_stop(copy);
 	if (2 * bytes_per_trip(l) > CAPACITY_PROMISED)
 		stage_expect(c, reserved_at(c, 2) > CAPACITY_PROMISED, "the promise has grown");
