@@ -379,7 +379,7 @@ void simnet_update(struct simnet *s)
 
 void simnet_node_died(struct simnet *s, struct node *n)
 {
-	bool reset = world_chance(&s->c->w, STREAM_NET, 500);
+	bool reset = world_chance(&s->c->w, STREAM_NET, 500) || s->always_resets;
 
 	simlink_process_ended(s->links, n);
 	for (unsigned i = 0; i < s->c->nodes; i++) {

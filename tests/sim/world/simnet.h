@@ -48,6 +48,7 @@ struct simnet {
 	struct cluster *c;
 	struct simnet_faults faults;
 	nsec_t connect_takes; /* 0: any time up to 100 ms */
+	bool always_resets;   /* the end of a process closes its connections, as an orderly stop does */
 	nsec_t latency[65][65];              /* by site */
 	struct simnet_pair pair[NODES_MAX][NODES_MAX];
 	struct simnet_hook hook[SIMNET_HOOKS_MAX];

@@ -183,6 +183,7 @@ void scenario_leader_stops(struct cluster *c)
 	a = stage_client(c, old->site);
 	b = stage_client(c, old->site % 3 + 1);
 	stage_expect(c, stage_create(a, 1) == 0 && stage_lookup(b, 1) == 0, "create");
+	c->net.always_resets = true;
 	since = c->w.now;
 	for (end = since + 4 * NSEC_SEC; c->w.now < end && !c->w.failed; stage_wait(c, NSEC_MSEC)) {
 		if (old->alive && hint_retire(old->hint))
