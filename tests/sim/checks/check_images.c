@@ -199,6 +199,8 @@ static void verify(struct client *cl, struct image *i)
 	do {
 		image_examine(cl, i, NULL, nothing);
 		rc = finish(cl);
+		if (rc == -EIO && cl->c->images->pages_lost)
+			return;
 	} while (rc < 0 && (i->state == IMAGE_MADE || rc != -ENOENT) && again(cl, &tries, "reading", i));
 }
 

@@ -64,6 +64,7 @@ struct images {
 	struct image_job *job[CLIENTS_MAX];
 	uint64_t (*other)(uint32_t file); /* random runs take these files instead of the history's, ... */
 	uint32_t others;                  /* ... so many; mixed ones take both */
+	bool pages_lost;                  /* a read may end with EIO; what it returns is still compared */
 };
 
 struct images *images_of(struct cluster *c);

@@ -309,13 +309,11 @@ void damage_note_single_copies(struct dense *d)
 	}
 }
 
-/* A page that a file loses with a dropped version is lost in its later snapshots, too. */
 bool damage_risks_images(const struct dense *d)
 {
 	for (uint32_t file = 0; file < d->c->hist.files && d->spoiled; file++)
 		for (uint32_t page = 0; page < ARRAY_LEN(d->page[file]); page++)
-			if (is_at_risk(d, d->page[file][page].servers) ||
-			    (d->page[file][page].servers && d->page[file][page].lost))
+			if (is_at_risk(d, d->page[file][page].servers))
 				return true;
 	return false;
 }

@@ -190,6 +190,9 @@ static void mend(struct dense *d)
 	 * writer that returns may yet expose a disk that has gone back, beside another lost one. */
 	if ((c->shape.small && d->disk_lost) || (d->disk_lies && disks_replaced(c) > 1))
 		stage_wait(c, 3 * c->shape.session_timeout);
+	/* A page that a file has lost with a dropped version is lost in its later snapshots, too. */
+	for (uint32_t file = 0; file < c->hist.files && c->images; file++)
+		c->images->pages_lost |= has_lost_page(d, file);
 	damage_note_single_copies(d);
 	give_up_images(d);
 	cl = stage_client(c, 1 + d->settings->seed % c->shape.sites);
