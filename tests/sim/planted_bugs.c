@@ -718,6 +718,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_UNCOMPARED_SERVES), BY_SCENARIO("a4-flagged")},
         {"lost-overwrites", "R7: a repair installs a lost page over the last readable one",
          BUGS(VOLUME_BUG_LOST_OVERWRITES), BY_SCENARIO("r7-last-good")},
+        {"dropped-unprobed", "R7: ... or a recovery does, although another replica completes the quorum",
+         BUGS(VOLUME_BUG_DROPPED_UNPROBED), BY_SCENARIO("r7-other-target")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",

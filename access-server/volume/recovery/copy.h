@@ -76,7 +76,8 @@ struct copy {
 	unsigned spare_now;
 	uint8_t *fits;                 /* bits: pages of the spare replica that may help */
 	bool unasked, newer;           /* a spare replica could not be asked; one has a newer version */
-	bool bad;                      /* a page was found nowhere */
+	bool bad;                      /* a page was found nowhere, */
+	bool target_reads;             /* ... and the target may be able to read its own version of it */
 	bool at_once;                  /* the source sends its pages together with the checksums */
 	bool again;                    /* it did not, and has to: the block was written in between */
 	uint32_t bytes;                /* how much memory it may need */

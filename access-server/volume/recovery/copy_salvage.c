@@ -69,10 +69,11 @@ static bool on_target_page(struct rpc *rpc, const struct msg *m)
 		return finished;
 	c->began = c->f->v->now;
 	c->page_at++;
-	if (m->read_reply.status == STATUS_BAD_PAGE)
-		probe_target(c);
-	else
+	c->target_reads = m->read_reply.status != STATUS_BAD_PAGE;
+	if (c->target_reads)
 		copy_end(c, COPY_BAD);
+	else
+		probe_target(c);
 	return true;
 }
 

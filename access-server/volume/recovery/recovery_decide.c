@@ -175,7 +175,10 @@ static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
 	const unsigned full = slots_full(r, rb), good = to_close(r, rb, rb->good);
 	unsigned lacking = to_close(r, rb, takers(rb)) & ~good;
+	const unsigned others = lacking & ~rb->last_copy & ~full;
 
+	if (rb->last_copy && !rec_holds(r->f, good) && rec_holds(r->f, good | others))
+		lacking = others;
 	if (rb->must & lacking)
 		return (unsigned)__builtin_ctz(rb->must & lacking);
 	if (lacking & rb->unreadable) /* another one may have the last readable page */
@@ -234,6 +237,12 @@ static bool on_full(struct recovery *r, const struct rec_block *rb, unsigned slo
 	return true;
 }
 
+/* A dropped version has the newest bytes around a small write, so it is read before it gets a lost page. */
+static bool is_unprobed(const struct rec_block *rb, unsigned slot)
+{
+	return rb->no < BLOCK_LOG && (rb->unreadable & ~rb->last_copy) >> slot & 1;
+}
+
 static void on_copied(struct copy *c, enum copy_result result)
 {
 	struct recovery *r = c->ctx;
@@ -246,6 +255,9 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (result == COPY_DONE) {
 		copy_note_lost(c);
 		rb->good |= 1u << c->to;
+		rec_progress(r);
+	} else if (result == COPY_BAD && c->target_reads && is_unprobed(rb, c->to)) {
+		rb->last_copy |= 1u << c->to;
 		rec_progress(r);
 	} else if (result == COPY_BAD && copy_missing(r, rb)) {
 		on_bad(r, rb, c);
@@ -307,7 +319,7 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	c->may_lose |= r->f->recovery.accept && !(rb->left & ~rb->good);
 	c->passed_over = (uint8_t)rb->unreadable;
 	c->completes_quorum = !r->only_usual || !slots_contain(rb->good, file_listed(r->f));
-	c->completes_quorum &= !rec_holds(r->f, to_close(r, rb, rb->good));
+	c->completes_quorum &= !rec_holds(r->f, to_close(r, rb, rb->good)) && !is_unprobed(rb, c->to);
 	if (rb->no == BLOCK_LOG) /* reading it fails then */
 		c->may_lose = r->f->recovery.accept;
 	if (rb->no == BLOCK_LOG && c->may_lose) /* the operator has given up those that are away */

@@ -57,6 +57,7 @@ struct rec_block {
 	unsigned good;          /* bits: replicas that have the winner */
 	unsigned left;          /* bits: those in `known` that had the block, or all of the file */
 	unsigned unreadable;    /* bits: the newest version there has a bad page, and does not count */
+	unsigned last_copy;     /* bits: those of them that can read a page which the winner has lost */
 	unsigned must;          /* bits: replicas that must get the winner: their CLOSE is full */
 	bool judged;
 	bool waits;             /* too few replicas are known to decide */

@@ -59,3 +59,44 @@ void scenario_r7_last_good(struct cluster *c)
 	             "the page is written again");
 	stage_end(c);
 }
+
+static void on_checkpoint(void *c, int rc)
+{
+	stage_expect(c, rc == 0, "a checkpoint");
+}
+
+/* Here the recovery has all three servers. The one that lacks the block can complete the quorum. */
+void scenario_r7_other_target(struct cluster *c)
+{
+	struct client *writer = stage_start_at(c, 1), *reader = stage_client(c, 2);
+	struct version dropped;
+
+	stage_crash(c, cluster_core_id(2, 0), false);
+	stage_expect(c, stage_open(writer, FILE) == 0 && stage_write(writer, FILE, 0, BLOCK_UNITS, true) == 0,
+	             "a block is written");
+	stage_wait(c, NSEC_SEC);
+	stage_drop_writes(c, 1, 2, 3);
+	stage_begin_write(writer, FILE, 2 * PAGE_UNITS - 1, 2, true);
+	stage_wait(c, 200 * NSEC_MSEC);
+	dropped = version_on(c, 1);
+	stage_crash(c, writer->n->id, true);
+	stage_lift(c);
+	stage_expect(c, version_cmp(dropped, version_on(c, 3)) > 0, "one replica has taken parts of two pages");
+	store_checkpoint(stage_core(c, 1, 0)->store, on_checkpoint, c);
+	node_after(stage_core(c, 1, 0));
+	stage_wait(c, NSEC_SEC);
+	stage_rot(c, cluster_core_id(3, 0), FILE, 1);
+	stage_rot(c, cluster_core_id(1, 0), FILE, 2);
+	stage_restart(c, cluster_core_id(2, 0));
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, stage_open(reader, FILE) == 0 && stage_read(reader, FILE, 2 * PAGE_UNITS, 1) == 0,
+	             "the file is recovered without that write");
+	stage_expect(c, version_eq(version_on(c, 1), dropped), "P1: the recovery keeps the last readable page");
+	stage_expect(c, cluster_wait(c, 30 * NSEC_SEC, names_lost_page), "status names the lost page");
+	stage_wait(c, 10 * NSEC_SEC);
+	stage_expect(c, version_eq(version_on(c, 1), dropped),
+	             "P1: the last readable copy of the page is kept");
+	stage_expect(c, stage_write(reader, FILE, PAGE_UNITS, PAGE_UNITS, true) == 0,
+	             "the page is written again");
+	stage_end(c);
+}
