@@ -160,14 +160,19 @@ static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 	       (!rec_holds(r->f, to_close(r, rb, rb->good)) && rec_holds(r->f, to_close(r, rb, takers(rb))));
 }
 
-/* The slots whose servers have refused their last copy for lack of space. */
-static unsigned slots_full(struct recovery *r, const struct rec_block *rb)
+static unsigned slots_full_at(struct recovery *r, const struct rec_block *rb, nsec_t at)
 {
 	unsigned full = 0;
 
 	for (unsigned i = 0; i < SLOTS && rb->server[i]; i++)
-		full |= peer_get(r->f->v, rb->server[i])->full_until ? 1u << i : 0;
+		full |= peer_get(r->f->v, rb->server[i])->full_until > at ? 1u << i : 0;
 	return full;
+}
+
+/* The slots whose servers have refused their last copy for lack of space, however long ago. */
+static unsigned slots_full(struct recovery *r, const struct rec_block *rb)
+{
+	return slots_full_at(r, rb, 0);
 }
 
 /* A slot that completes a quorum, or else any of a quorum that is here. */
@@ -175,7 +180,7 @@ static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
 	const unsigned full = slots_full(r, rb), good = to_close(r, rb, rb->good);
 	unsigned lacking = to_close(r, rb, takers(rb)) & ~good;
-	const unsigned others = lacking & ~rb->last_copy & ~full;
+	const unsigned others = lacking & ~rb->last_copy & ~slots_full_at(r, rb, r->f->v->now);
 
 	if (rb->last_copy && !rec_holds(r->f, good) && rec_holds(r->f, good | others))
 		lacking = others;
