@@ -88,7 +88,7 @@ test:
 	@$(NEEDS) test $(BUILD)
 	@.ci/install-packages --test
 	$(call build_with_tests,without_bugs)
-	@$(RUN) $(BUILD) --gigabytes 5 --label quick
+	@$(RUN) $(BUILD) --gigabytes 5 $(if $(AT_ONCE),,--background $(JOBS)) --label quick
 
 # Everything, of all three builds together: while some tests wait for real servers others compute.
 # test-rest leaves out what `make test` has.

@@ -40,10 +40,15 @@ function(dc_test name)
 		${ARG_DIRECTORY} ${ARG_NEEDS} ${ARG_COMMAND})
 	set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_LIMIT} SKIP_RETURN_CODE 77
 		ENVIRONMENT "${ARG_ENVIRONMENT}" COST "0${ARG_SECONDS}" RESOURCE_LOCK "${ARG_LOCK}")
+	set(resources "")
 	if(ARG_MEGABYTES)
 		math(EXPR slots "(${ARG_MEGABYTES} + 99) / 100")
-		set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS disk:${slots})
+		list(APPEND resources disk:${slots})
 	endif()
+	if(NOT ARG_COMPUTES)
+		list(APPEND resources foreground:1)
+	endif()
+	set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS "${resources}")
 endfunction()
 
 # dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).

@@ -30,6 +30,7 @@ def arguments():
     parser.add_argument("--without", help="no tests with a label that matches")
     parser.add_argument("--name", help="only tests whose name matches")
     parser.add_argument("--at-once", type=int, default=3 * len(os.sched_getaffinity(0)), help="most of them wait")
+    parser.add_argument("--background", type=int, default=0, help="so many more may run, if they have the lowest priority")
     parser.add_argument("--gigabytes", type=float, required=True, help="the disk that running tests may take together")
     parser.add_argument("--no-skips", action="store_true", help="a skipped test fails the run")
     return parser.parse_args()
@@ -37,7 +38,7 @@ def arguments():
 
 def slots_of(test):
     return sum(need["slots"] for p in test.get("properties", ()) if p["name"] == "RESOURCE_GROUPS"
-               for group in p["value"] for need in group["requirements"])
+               for group in p["value"] for need in group["requirements"] if need[".type"] == "disk")
 
 
 def share_disk(args, ctest):
@@ -56,8 +57,9 @@ def share_disk(args, ctest):
           (" That is all that is free, so fewer run at once than could." if room < budget else ""), flush=True)
     path = os.path.join(args.suite, "disk.json")
     with open(path, "w") as f:
-        json.dump({"version": {"major": 1, "minor": 0}, "local": [{"disk": [{"id": "0", "slots": slots}]}]}, f)
-    return ["-j", str(args.at_once), "--resource-spec-file", path]
+        resources = {"disk": [{"id": "0", "slots": slots}], "foreground": [{"id": "0", "slots": args.at_once}]}
+        json.dump({"version": {"major": 1, "minor": 0}, "local": [resources]}, f)
+    return ["-j", str(args.at_once + args.background), "--resource-spec-file", path]
 
 
 def run(argv, suite):
