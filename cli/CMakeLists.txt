@@ -4,6 +4,7 @@ if(TARGET dc_net)
 	list(FILTER sources EXCLUDE REGEX "/main\\.c$")
 	dc_library(dc_ctl ${sources} LIBS dc_state_dir dc_tls dc_admin dc_config dc_wire dc_net dc_sync_time
 		dc_catalog dc_kv_lmdb dc_store dc_notes dc_restore dc_release PkgConfig::JANSSON)
+	dc_precompile(dc_ctl cli/output/output.h)
 	dc_executable(distcloud main.c LIBS dc_ctl)
 	dc_install(distcloud distcloud.8)
 	install(FILES distcloud-json.7 DESTINATION ${CMAKE_INSTALL_MANDIR}/man7)

@@ -19,3 +19,4 @@ dc_library(dc_quorum ${administration}
 	sessions/evidence.c sessions/machines.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c
 	LIBS dc_raft dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON
 	PkgConfig::XXHASH)
+dc_precompile(dc_quorum hint-server/quorum/state.h)
