@@ -199,7 +199,7 @@ static void verify(struct client *cl, struct image *i)
 	do {
 		image_examine(cl, i, NULL, nothing);
 		rc = finish(cl);
-		if (rc == -EIO && cl->c->images->pages_lost)
+		if (rc == -EIO && i->may_lack_page)
 			return;
 	} while (rc < 0 && (i->state == IMAGE_MADE || rc != -ENOENT) && again(cl, &tries, "reading", i));
 }

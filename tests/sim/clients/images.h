@@ -24,6 +24,7 @@ struct image {
 	char name[8];
 	bool clone;
 	bool damaged;             /* a scenario has found that it is marked so */
+	bool may_lack_page;       /* a read may end with EIO; what it returns is still compared */
 	uint64_t ino;             /* 0: nobody has looked it up */
 	uint32_t source;          /* the file of the history that it shows; NO_FILE: another one */
 	const struct image *like; /* it was made from this image, and the history has no read for it */
@@ -64,7 +65,6 @@ struct images {
 	struct image_job *job[CLIENTS_MAX];
 	uint64_t (*other)(uint32_t file); /* random runs take these files instead of the history's, ... */
 	uint32_t others;                  /* ... so many; mixed ones take both */
-	bool pages_lost;                  /* a read may end with EIO; what it returns is still compared */
 };
 
 struct images *images_of(struct cluster *c);

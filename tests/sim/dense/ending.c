@@ -170,6 +170,15 @@ static void give_up_images(struct dense *d)
 	d->keeps_garbage = true;
 }
 
+/* A page that a file has lost with a dropped version is lost in its later snapshots, too. */
+static void excuse_images(struct cluster *c, uint32_t file)
+{
+	const uint32_t family = hist_family(&c->hist, file);
+
+	for (struct image *i = c->images->image; i < c->images->image + c->images->n; i++)
+		i->may_lack_page |= i->source != NO_FILE && hist_family(&c->hist, i->source) == family;
+}
+
 static unsigned disks_replaced(struct cluster *c)
 {
 	unsigned count = 0;
@@ -190,9 +199,9 @@ static void mend(struct dense *d)
 	 * writer that returns may yet expose a disk that has gone back, beside another lost one. */
 	if ((c->shape.small && d->disk_lost) || (d->disk_lies && disks_replaced(c) > 1))
 		stage_wait(c, 3 * c->shape.session_timeout);
-	/* A page that a file has lost with a dropped version is lost in its later snapshots, too. */
 	for (uint32_t file = 0; file < c->hist.files && c->images; file++)
-		c->images->pages_lost |= has_lost_page(d, file);
+		if (has_lost_page(d, file))
+			excuse_images(c, file);
 	damage_note_single_copies(d);
 	give_up_images(d);
 	cl = stage_client(c, 1 + d->settings->seed % c->shape.sites);
