@@ -260,6 +260,7 @@ enum leaseless_bug {
 	VOLUME_BUG_LOST_OVERWRITES, /* R7: a lost page is installed over a readable one */
 	VOLUME_BUG_TRUSTS_COPY, /* A4: ... or a copy that its repair has made */
 	VOLUME_BUG_DROPPED_UNPROBED, /* R7: a recovery puts a lost page on a dropped version without need */
+	VOLUME_BUG_ONCE_FULL_AVOIDED, /* R7: ... because the other server was full earlier */
 	VOLUME_BUG_MOVE_AWAITS_REPAIR, /* B18: a move waits for the repair of a server that it does not fill */
 	VOLUME_BUG_MARKS_NOT_CARRIED, /* B18: ... or its release forgets that server's marks */
 	VOLUME_BUG_RECOVERY_NEEDS_FULL, /* B18: a recovery waits for a full server that it does not need */

@@ -720,6 +720,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_LOST_OVERWRITES), BY_SCENARIO("r7-last-good")},
         {"dropped-unprobed", "R7: ... or a recovery does, although another replica completes the quorum",
          BUGS(VOLUME_BUG_DROPPED_UNPROBED), BY_SCENARIO("r7-other-target")},
+        {"once-full-avoided", "R7: ... because that one was full earlier", BUGS(VOLUME_BUG_ONCE_FULL_AVOIDED),
+         BY_SCENARIO("r7-once-full")},
         {"recovery-untold", "A4: the copy that a move has left stays while a recovered file is held",
          BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("a4-recovered")},
         {"cut-move-stays", "A4: what a drain had copied before it was called off stays after a recovery",

@@ -2,11 +2,13 @@
  * dropped, and so the only readable copy of the rest. */
 #include "core-server/store/store.h"
 #include "tests/sim/clients/content.h"
+#include "tests/sim/clients/importer.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 #define FILE 0u /* its units are parts of a page */
 #define PAGE_UNITS (PAGE_BYTES / CHUNK_BYTES)
 #define BLOCK_UNITS (16 * PAGE_UNITS)
+#define SMALL_DISK_BYTES ((uint64_t)6 << 20)
 
 void shape_last_good_page(struct shape *s)
 {
@@ -66,9 +68,8 @@ static void on_checkpoint(void *c, int rc)
 }
 
 /* Here the recovery has all three servers. The one that lacks the block can complete the quorum. */
-void scenario_r7_other_target(struct cluster *c)
+static void recover_to_other_target(struct cluster *c, struct client *writer, struct client *reader)
 {
-	struct client *writer = stage_start_at(c, 1), *reader = stage_client(c, 2);
 	struct version dropped;
 
 	stage_crash(c, cluster_core_id(2, 0), false);
@@ -99,4 +100,26 @@ void scenario_r7_other_target(struct cluster *c)
 	stage_expect(c, stage_write(reader, FILE, PAGE_UNITS, PAGE_UNITS, true) == 0,
 	             "the page is written again");
 	stage_end(c);
+}
+
+void scenario_r7_other_target(struct cluster *c)
+{
+	struct client *writer = stage_start_at(c, 1);
+
+	recover_to_other_target(c, writer, stage_client(c, 2));
+}
+
+/* The last copy that the reader's access server has sent to that server was refused for lack of space. */
+void scenario_r7_once_full(struct cluster *c)
+{
+	struct client *writer;
+
+	sim_disk_set_bytes(stage_core(c, 2, 0)->disk, SMALL_DISK_BYTES);
+	writer = stage_start_at(c, 1);
+	importer_start(stage_access(c, 2), (uint64_t[2]){FILE_ROOT, FILE_ROOT}, 1);
+	importer_fill(IMPORTER_BLOCKS);
+	stage_wait(c, 5 * NSEC_SEC);
+	importer_end(stage_access(c, 2));
+	stage_wait(c, 15 * NSEC_SEC);
+	recover_to_other_target(c, writer, stage_client(c, 2));
 }
