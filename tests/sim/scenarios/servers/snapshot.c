@@ -55,7 +55,7 @@ void scenario_snapshot_busy(struct cluster *c)
 }
 
 /* The leader's copy of the catalog takes long, and much more is applied meanwhile than fits into one commit:
- * nobody waits for the copy. */
+ * nobody waits for the copy. An audit that has just begun takes as long, and comes first. */
 void scenario_snapshot_slow(struct cluster *c)
 {
 	struct client *a;
@@ -69,7 +69,7 @@ void scenario_snapshot_slow(struct cluster *c)
 			n->kv.copy_takes = COPIED;
 	}
 	stage_restart(c, away->id);
-	for (end = c->w.now + 2 * COPIED; c->w.now < end && !c->w.failed; stage_wait(c, PAUSE)) {
+	for (end = c->w.now + 3 * COPIED; c->w.now < end && !c->w.failed; stage_wait(c, PAUSE)) {
 		began = c->w.now;
 		make_and_remove(a);
 		longest = MAX(longest, c->w.now - began);
