@@ -21,4 +21,5 @@ enum fs_bug {
 	FS_POISON, /* for the test of crash loops: a lookup of "poison" fails a CHECK; also VOLUME_POISON */
 	FS_SLOW_READER,         /* no bug: some threads pause after they have read a write */
 	FS_BUG_READERS_UNASKED, /* a piece of an append does not wait for one that such a thread has */
+	FS_BUG_SIZE_TRUSTED,    /* ... if it lies within a size that the kernel has taken meanwhile */
 };

@@ -3,8 +3,8 @@
  * A large asynchronous append arrives in pieces that travel at the same time, and several threads read
  * them. Each would go to the end of the file at its moment, so they are put in order first: the kernel
  * gives each piece the place where it expects the one before to end, beginning at the size that it has. No
- * other append of this machine comes between them. If that size is not known, or a piece has waited long, it
- * goes once no reading thread can have an earlier one. */
+ * other append of this machine comes between them. A piece that does not continue the last one goes once no
+ * reading thread can have an earlier one. */
 #include "access-server/fuse/fs_internal.h"
 
 #include "common/base/clock.h"
@@ -25,13 +25,19 @@ static bool is_early(const struct known *k, const struct call *c)
 	return saved_may_have_append(c->fs, k->ino, k->append_id, c->req.id);
 }
 
+/* The size proves no more than that: the kernel may have taken it after the call began. */
+static bool may_be_first(const struct known *k, const struct call *c)
+{
+	return !k->size.known || c->req.off <= k->size.size;
+}
+
 static bool is_next(struct known *k, const struct call *c)
 {
 	if (k->append_shrinks != k->size.shrinks)
 		append_reset(k);
 	if (c->req.off <= k->append_next) /* after a failure, the next call begins further back */
 		return !k->run.failed || !is_early(k, c);
-	return k->size.known ? c->req.off <= k->size.size : !is_early(k, c);
+	return may_be_first(k, c) && !is_early(k, c);
 }
 
 static void look_after(struct fs *fs, nsec_t now, nsec_t pause)
@@ -57,8 +63,8 @@ bool append_holds(struct call *c)
 	DL_APPEND2(k->appends, c, wait_prev, wait_next);
 	if (c->fs->appends_held++ == 0)
 		look_after(c->fs, clock_boottime(), PIECE_TAKES_MAX);
-	/* Without a size, any reading thread that runs holds up an ordinary append too. */
-	if (!k->appending && (!k->size.known || k->run.failed) && c->fs->appends_pause > LOOK_SOON)
+	/* Any reading thread that runs can hold up an ordinary append too. */
+	if (!k->appending && (may_be_first(k, c) || k->run.failed) && c->fs->appends_pause > LOOK_SOON)
 		look_after(c->fs, clock_boottime(), LOOK_SOON);
 	return true;
 }

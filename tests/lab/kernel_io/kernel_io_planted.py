@@ -28,6 +28,7 @@ BINDIR, DIRECTORY, *CHOSEN = sys.argv[1:]
 STAY = ("ways=cached+mapped+direct+uring-direct,span=4096,length=64,kept=4096,unit=8,writers=300,write=100,cut=0,punch=0,"
         "fail=0,tail=0,reopen=0,pause=0,unasked=1000")
 APPENDS = "ways=aio-append-direct+aio-append,span=8388608,length=4194304,kept=0,writers=1000,write=500,cut=0"
+GROWING = APPENDS + ",ask=500,reopen=0,pause=0"
 SLOW_READER = 1 << 13
 
 # Bit of enum fs_bug, how many sites use the file, and what a round is like where a drawn one takes too long.
@@ -40,6 +41,7 @@ FAULTS = {
     "leftovers": (16, 3, STAY),
     "pieces": (32, 3, APPENDS),
     "readers": (1 << 14 | SLOW_READER, 3, APPENDS),
+    "grown": (1 << 15 | SLOW_READER, 3, GROWING),
     "undo": (64, 3, "ways=aio-direct+append,fail=50,writers=1000,span=65536,length=4096,kept=0,cut=0"),
     "early": (128, 1, "ways=cached+uring+direct+aio-direct-reader,span=16,length=64,kept=0,unit=8,writers=300,write=50,sync=0,"
                       "ask=0,reopen=0,fail=0,cut=0,punch=0,pause=0"),
@@ -89,8 +91,8 @@ def append_beyond_memory(cluster, flags):
         raise Failure(f"an append that is larger than the server's memory returns {written}")
 
 
-def slow_readers(cluster):
-    done = search(cluster, SLOW_READER, 3, APPENDS, "40")
+def slow_readers(cluster, plan):
+    done = search(cluster, SLOW_READER, 3, plan, "40")
     if done.returncode:
         raise Failure(f"with slow readers and no fault, kernel_io ended with {done.returncode}:\n{done.stdout}")
 
@@ -100,8 +102,10 @@ def test(cluster):
     cluster.wait_healthy()
     for name in CHOSEN or FAULTS:
         find(cluster, name)
+    if "grown" in (CHOSEN or FAULTS):
+        slow_readers(cluster, GROWING)
     if "readers" in (CHOSEN or FAULTS):
-        slow_readers(cluster)
+        slow_readers(cluster, APPENDS)
         append_beyond_memory(cluster, os.O_DIRECT)
         append_beyond_memory(cluster, 0)
 
