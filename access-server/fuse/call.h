@@ -102,7 +102,7 @@ void call_post(struct call *c, void (*reply)(struct call *c));
 /* call_sys.c, on the loop. */
 void call_close_handle(struct fs *fs, uint64_t ino, uint64_t handle);
 void call_continue(struct call *c, void (*reply)(struct call *c)); /* a request's next call, as call_post() */
-void call_submit(struct call *c);   /* hands it to the volume */
+void call_submit(struct call *c);   /* hands it to the volume, an append in its turn */
 nsec_t calls_watch(struct fs *fs, nsec_t now); /* ends those whose callers are dying */
 void calls_abandon(struct fs *fs);
 void call_finish(struct call *c); /* after the answer to a deferred call */

@@ -134,8 +134,12 @@ static bool has_caller(const struct call *c)
 
 void call_submit(struct call *c)
 {
-	c->submitted = true;
 	vol_unpark(c->fs->volume, &c->req);
+	if (!c->append && append_holds(c)) {
+		vol_park(c->fs->volume, &c->req, WAIT_ORDER);
+		return;
+	}
+	c->submitted = true;
 	vol_submit(c->fs->volume, &c->req);
 	if (c->ended && has_caller(c))
 		vol_interrupt(c->fs->volume, &c->req);
@@ -161,7 +165,7 @@ static void deliver_call(struct letter *letter)
 	if (call_is_writeback(c))
 		writeback_begin(c);
 	failed_writes_begin(c);
-	if (writeback_holds(c) || append_holds(c))
+	if (writeback_holds(c))
 		vol_park(c->fs->volume, &c->req, WAIT_ORDER);
 	else
 		call_submit(c);

@@ -25,18 +25,18 @@ static bool is_early(const struct known *k, const struct call *c)
 	return saved_may_have_append(c->fs, k->ino, k->append_id, c->req.id);
 }
 
-/* The size proves no more than that: the kernel may have taken it after the call began. */
+/* Neither proves more than that: the kernel may have had another size when the call began. */
 static bool may_be_first(const struct known *k, const struct call *c)
 {
-	return !k->size.known || c->req.off <= k->size.size;
+	return !k->size.known || c->req.off <= MAX(k->size.size, k->append_next);
 }
 
 static bool is_next(struct known *k, const struct call *c)
 {
 	if (k->append_shrinks != k->size.shrinks)
 		append_reset(k);
-	if (c->req.off <= k->append_next) /* after a failure, the next call begins further back */
-		return !k->run.failed || !is_early(k, c);
+	if (c->req.off == k->append_next && !k->run.failed) /* after a failure, a call begins further back */
+		return true;
 	return may_be_first(k, c) && !is_early(k, c);
 }
 
@@ -84,7 +84,9 @@ static void submit_next(struct fs *fs, struct known *k, bool late)
 {
 	struct call *c = first(k);
 
-	if (!c || k->appending || (late ? is_early(k, c) : c->req.off > k->append_next))
+	if (!c || k->appending || (!late && c->req.off > k->append_next))
+		return;
+	if ((late || c->req.off < k->append_next) && is_early(k, c))
 		return;
 	DL_DELETE2(k->appends, c, wait_prev, wait_next);
 	fs->appends_held--;

@@ -104,6 +104,7 @@ def test(cluster):
         find(cluster, name)
     if "grown" in (CHOSEN or FAULTS):
         slow_readers(cluster, GROWING)
+        slow_readers(cluster, GROWING.replace("ways=", "ways=mapped+").replace("cut=0", "cut=100"))
     if "readers" in (CHOSEN or FAULTS):
         slow_readers(cluster, APPENDS)
         append_beyond_memory(cluster, os.O_DIRECT)
