@@ -15,13 +15,15 @@ from cluster import Failure, wait_for
 SECONDS = 300
 PAGE_NAMES = "hv1 hv2 hv3 hv4"
 # It appends a number to a file each second, and says so once that is synced. The power button ends it.
+# On its way off, Linux fails the disk's requests. If init ended then, the guest would panic and boot again.
 INIT = guest_image.INIT.partition("while read")[0] + """/bin/busybox --install -s /bin
 (dd if=/dev/input/$(grep -A5 'Power Button' /proc/bus/input/devices | grep -o 'event[0-9]*') of=/dev/null bs=24 count=1 &&
-    echo "shut down" && poweroff -f) &
+    echo "shut down" && touch /off && poweroff -f) &
 touch /mnt/log; sync
 n=$(wc -l </mnt/log)
 seq $n | cmp - /mnt/log && echo "booted $n" || echo "booted -1"
 while n=$((n + 1)); echo $n >>/mnt/log && sync /mnt/log; do echo "synced $n"; read -t 1 nothing; done
+[ ! -e /off ] || wait
 """
 DOMAIN = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>160</memory>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features>
