@@ -286,11 +286,13 @@ static bool admit(struct rejoin *j)
 	                      buffer, &answer);
 	mem_free(buffer);
 	mem_free(q.p);
-	if (rc == 0)
+	/* It can open its new session before the request is repeated, and then answers that it is busy. */
+	if (rc == 0 || (rc == -EBUSY && knows_hints(j))) {
 		say(j, "took no part in the restore, and is let in now");
-	return rc == 0 || (rc == -EBUSY && knows_hints(j)) ||
-	       (rc == -EBUSY && fail("core server %" PRIu32 " serves the old catalog: stop the old hint "
-	                             "servers first", j->server.id));
+		return true;
+	}
+	return rc == -EBUSY && fail("core server %" PRIu32 " serves the old catalog: stop the old hint "
+	                            "servers first", j->server.id);
 }
 
 static bool rejoin_server(struct rejoin *j)
